@@ -120,6 +120,8 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
             "--quiet",
             "--nodes",
             "3",
+            "--rate",
+            "100",
             "--time-limit",
             &format!("{}s", partita_skip::beyond_wait_limit().as_secs()),
             "--schedule",

@@ -73,6 +73,7 @@ fn our_schedules_wait_for_lines_that_our_servers_write() {
 }
 
 #[test]
+#[ignore = "second tier: the first finds this bug as an ordinary user, and with the online checker"]
 fn stale_reads_are_found() {
     found("stale-reads", "partition:isolate-leader,partition:handover");
 }
@@ -87,6 +88,7 @@ fn early_acks_are_found() {
 }
 
 #[test]
+#[ignore = "second tier: the first finds this bug by a power cut, and a lost log by a kill"]
 fn unsynced_acks_are_found() {
     found("unsynced-acks", "kill");
 }

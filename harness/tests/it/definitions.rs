@@ -63,7 +63,7 @@ fn a_run_can_be_repeated_without_its_definition() {
     let home = tempfile::tempdir().unwrap();
     let runs = home.path().join("runs");
     let definition = sample(home.path(), "python", ("", ""));
-    let (code, told) = test(1, &runs, &definition, &[]);
+    let (code, told) = test(1, &runs, &definition, &["--on-violation", "stop"]);
     assert_eq!(code, Some(1), "{told:#}");
     assert_eq!(told["target"], "mykv");
     assert!(told["anomalies"][0]["name"].is_string(), "{told:#}");

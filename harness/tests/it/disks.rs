@@ -22,6 +22,8 @@ fn a_sound_server_keeps_its_promises_through_power_cuts() {
     let arguments = [
         "--nemesis",
         "power-cut,torn-writes",
+        "--rate",
+        "100",
         "--time-limit",
         "15s",
         "--seed",

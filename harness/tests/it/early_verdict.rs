@@ -10,11 +10,11 @@ use nix::sys::stat::Mode;
 use nix::unistd::{Pid, mkfifo};
 
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
-use crate::support::{is_plain_pass, partita, printed, turn, until_fault};
+use crate::support::{is_plain_pass, lacks_python, mock, partita, printed, turn, until_fault};
 
 /// Blocks the report, interrupts the command once the verdict is printed, and returns the exit code.
 fn ended_after_verdict(runs: &Path, arguments: &[&str]) -> Option<i32> {
-    let mut child = partita(&["run", "--nodes", "3", "--seed", "3", "--runs-dir"])
+    let mut child = partita(&["run", "--seed", "3", "--runs-dir"])
         .arg(runs)
         .args(arguments)
         .stdout(Stdio::piped())
@@ -76,6 +76,10 @@ fn an_interrupt_after_a_pass_keeps_the_verdict() {
             &format!("{}s", 8 * factor),
             "--nemesis",
             "pause:one",
+            "--nodes",
+            "3",
+            "--rate",
+            "100",
         ];
         match ended_after_verdict(runs.path(), &arguments) {
             Some(3) => Err(TooLittle::Operations(stored_reason(runs.path()))),
@@ -88,19 +92,20 @@ fn an_interrupt_after_a_pass_keeps_the_verdict() {
 #[test]
 fn an_interrupt_after_a_violation_keeps_the_verdict() {
     let _turn = turn();
-    // Chance decides whether one run meets a bug.
+    if lacks_python() {
+        return;
+    }
     until_enough(|factor| {
         let runs = tempfile::tempdir().unwrap();
-        let faults = "partition:isolate-leader,partition:handover";
+        let (target, limit) = (mock("watched.toml"), format!("{}s", 4 * factor));
         let arguments = [
-            "--time-limit",
-            &format!("{}s", 25 * factor),
-            "--on-violation",
-            "stop",
-            "--defect",
-            "stale-reads",
+            &target,
+            "--variable",
+            "mode=wrong",
             "--nemesis",
-            faults,
+            "pause:one",
+            "--time-limit",
+            &limit,
         ];
         match ended_after_verdict(runs.path(), &arguments) {
             Some(1) => Ok(()),
@@ -125,6 +130,8 @@ fn run_with_stray_files(factor: u32) -> Result<(), TooLittle> {
         "1",
         "--nemesis",
         "pause",
+        "--rate",
+        "100",
         "--time-limit",
         &format!("{}s", 5 * factor),
         "--runs-dir",

@@ -33,7 +33,9 @@ const TABLES: &[(&str, &str, &str)] = &[
     ("checksum", "unique-ids", "unrelated"),
     ("change", "unique-ids", "empty"),
 ];
-const OF_CONSENSUS: [&str; 4] = ["register", "status", "checksum", "change"];
+
+/// `run_checks` does the same for statuses and checksums.
+const FIRST_TIER: [&str; 2] = ["register", "change"];
 
 /// The keys that say how to start a system or to disturb it. No check reads a response through them.
 const WITHOUT_RESPONSES: &str = "format name summary folder default_variant installation requires variables variant role node attach fault \
@@ -175,14 +177,14 @@ fn misjudged(table: &str, workload: &str, mode: &str) -> Option<String> {
 }
 
 #[test]
-fn the_tables_of_a_consensus_cluster_pass_a_correct_server_and_no_other() {
-    assert_judged_rightly(|table| OF_CONSENSUS.contains(&table));
+fn the_tables_of_registers_and_changes_pass_a_correct_server_and_no_other() {
+    assert_judged_rightly(|table| FIRST_TIER.contains(&table));
 }
 
 #[test]
-#[ignore = "second tier: fifty runs"]
+#[ignore = "second tier: sixty runs"]
 fn the_other_tables_pass_a_correct_server_and_no_other() {
-    assert_judged_rightly(|table| !OF_CONSENSUS.contains(&table));
+    assert_judged_rightly(|table| !FIRST_TIER.contains(&table));
 }
 
 fn assert_judged_rightly(is_wanted: fn(&str) -> bool) {

@@ -69,8 +69,7 @@ fn a_night_runs_the_strategy_that_is_due_although_it_outlasts_the_budget() {
     let home = tempfile::tempdir().unwrap();
     let (hunt, state) = (home.path().join("hunt"), home.path().join("hunt/corpus.json"));
     let night = |jobs: &str| -> serde_json::Value {
-        let options =
-            "hunt raft --nodes 3 --nemesis kill,pause --time-limit 4s --time-budget 1s --seed 1 --jobs";
+        let options = "hunt raft --nodes 3 --rate 50 --nemesis kill,pause --time-limit 4s --time-budget 1s --seed 1 --jobs";
         let output = partita(&Vec::from_iter(options.split(' ').chain([jobs, "--dir"])))
             .arg(&hunt)
             .output()

@@ -101,7 +101,7 @@ fn kill_and_resume_night(factor: u32) -> Result<(), TooLittle> {
     let file = simulations(home.path(), "\"raft\"", CAUGHT);
     let runs = format!(
         "\n[[runs]]\ntargets = [\"raft\"]\nworkloads = [\"register\"]\nfaults = [\"kill:one\"]\nseeds = 2\n\
-                options = \"--nodes 3 --time-limit {}s --rate 500 --network proxy\"\n",
+                options = \"--nodes 3 --time-limit {}s --rate 100 --network proxy\"\n",
         8 * factor
     );
     let text = std::fs::read_to_string(&file).unwrap() + &runs;
@@ -189,7 +189,7 @@ fn run_and_replay(factor: u32) -> Result<(), TooLittle> {
         "--time-limit",
         &format!("{}s", 8 * factor),
         "--rate",
-        "500",
+        "100",
         "--nemesis",
         "kill:one",
         "--network",

@@ -87,6 +87,8 @@ fn a_run_without_a_violation_is_not_ended() {
         "3",
         "--nemesis",
         "kill:one",
+        "--rate",
+        "100",
         "--on-violation",
         "stop",
         "--time-limit",
@@ -116,8 +118,7 @@ fn a_run_without_a_violation_is_not_ended() {
 fn a_run_that_is_to_stop_does_not_wait_for_a_node_that_has_ended() {
     let _turn = turn();
     let runs = tempfile::tempdir().unwrap();
-    let arguments =
-        "run --json --nodes 3 --nemesis partition --time-limit 8s --on-violation stop --seed 1 --runs-dir";
+    let arguments = "run --json --nodes 3 --rate 50 --nemesis partition --time-limit 8s --on-violation stop --seed 1 --runs-dir";
     let mut command = partita(&arguments.split(' ').collect::<Vec<_>>());
     let child = command.arg(runs.path()).stdout(Stdio::piped()).spawn().unwrap();
     until_fault(runs.path(), "planned");

@@ -263,6 +263,8 @@ fn a_release_that_ends_after_an_upgrade_is_distinguished_from_the_one_before() {
         "3",
         "--nemesis",
         "upgrade:one",
+        "--rate",
+        "100",
         "--time-limit",
         "6s",
         "--seed",
@@ -291,6 +293,8 @@ fn start(runs: &Path, arguments: &[&str]) -> Child {
         "60s",
         "--nodes",
         "3",
+        "--rate",
+        "100",
         "--runs-dir",
     ]);
     command

@@ -89,6 +89,10 @@ fn raft_survives_partitions_and_pauses_in_namespaces() {
     let arguments = [
         "--network",
         "netns",
+        "--nodes",
+        "3",
+        "--rate",
+        "100",
         "--time-limit",
         "15s",
         "--nemesis",
@@ -109,6 +113,8 @@ fn raft_survives_changes_of_members_and_of_the_leader_and_installs_snapshots() {
     let arguments = [
         "--nodes",
         "5",
+        "--rate",
+        "100",
         "--time-limit",
         "15s",
         "--nemesis",

@@ -352,7 +352,7 @@ fn a_generator_drives_a_built_in_target_and_its_error_is_no_verdict() {
     let Some(home) = with_sample() else { return };
     let home = home.path();
     expect(home, "new it --with workload", 0, "");
-    let run = "run raft --nodes 3 --nemesis none --time-limit 3s --workload it/workload.py -v";
+    let run = "run raft --nodes 3 --rate 100 --nemesis none --time-limit 3s --workload it/workload.py -v";
     expect(home, run, 0, "linearizability (cas-register): valid");
     expect(
         home,

@@ -20,6 +20,11 @@ pub(crate) fn skip_without_installation(what: &str, is_there: bool) -> bool {
     }
 }
 
+/// The definition of a mock in `tests/nodes`, as in `watched.toml:impatient`.
+pub(crate) fn mock(target: &str) -> String {
+    format!("{}/tests/nodes/{target}", env!("CARGO_MANIFEST_DIR"))
+}
+
 /// The interpreter that `python3` starts.
 pub(crate) fn python() -> Option<&'static str> {
     static FOUND: LazyLock<Option<String>> = LazyLock::new(|| {

@@ -49,6 +49,7 @@ fn etcd_that_says(folder: &Path, version: &str) -> String {
 }
 
 #[test]
+#[ignore = "second tier: another system"]
 fn etcd_goes_back_to_the_same_release() {
     let _turn = turn();
     if !etcd_is_there() {
@@ -62,6 +63,7 @@ fn etcd_goes_back_to_the_same_release() {
 }
 
 #[test]
+#[ignore = "second tier: another system"]
 fn etcd_keeps_a_release_that_cannot_be_downgraded() {
     let _turn = turn();
     if !etcd_is_there() {

@@ -25,15 +25,7 @@ type Test = fn() -> Result<(), String>;
 /// The longest come first, so that none is left to run alone at the end.
 const TESTS: &[(&str, Test)] = &[
     ("links_are_degraded_and_cut_by_the_switch", links::as_root),
-    (
-        "links_are_degraded_and_cut_by_the_switch_of_an_ordinary_user",
-        links::as_user,
-    ),
     ("clocks_are_changed_and_restored", clocks::as_root),
-    (
-        "clocks_are_changed_and_restored_by_an_ordinary_user",
-        clocks::as_user,
-    ),
     (
         "clocks_are_changed_by_faketime_without_ptrace",
         clocks::without_tracing,
@@ -45,14 +37,9 @@ const TESTS: &[(&str, Test)] = &[
         a_killed_controller_leaves_nothing,
     ),
     (
-        "everything_holds_in_namespaces_as_root",
-        everything_in_namespaces_as_root,
-    ),
-    (
         "everything_holds_in_namespaces_as_an_ordinary_user",
         everything_in_namespaces_as_user,
     ),
-    ("everything_holds_behind_a_proxy", everything_behind_a_proxy),
     (
         "everything_holds_without_namespaces",
         everything_without_namespaces,
@@ -84,6 +71,32 @@ const TESTS: &[(&str, Test)] = &[
     ("signals_and_exit_codes_pass_through", signals_and_exit_codes),
     ("auto_falls_back_and_says_why", auto_falls_back),
     ("doctor_finds_nothing_missing", the_doctor),
+];
+
+/// The second tier: each repeats a long scenario of the first for another user or on another network.
+const SECOND_TIER: &[(&str, Test)] = &[
+    (
+        "links_are_degraded_and_cut_by_the_switch_of_an_ordinary_user",
+        links::as_user,
+    ),
+    (
+        "clocks_are_changed_and_restored_by_an_ordinary_user",
+        clocks::as_user,
+    ),
+    (
+        "clocks_are_changed_by_faketime_for_an_ordinary_user",
+        clocks::without_tracing_as_user,
+    ),
+    ("disks_fail_as_root_behind_a_proxy", disks::behind_a_proxy),
+    (
+        "processes_are_disturbed_as_root_behind_a_proxy",
+        processes::behind_a_proxy,
+    ),
+    (
+        "everything_holds_in_namespaces_as_root",
+        everything_in_namespaces_as_root,
+    ),
+    ("everything_holds_behind_a_proxy", everything_behind_a_proxy),
 ];
 
 /// These run when all others are done. Entering a sandbox cleans up, which would remove what they look for.
@@ -125,11 +138,22 @@ pub(crate) fn run() {
     let mut arguments = Arguments::from_iter(options);
     arguments.test_threads.get_or_insert(AT_A_TIME);
     let together = TESTS.iter().map(|test| trial(test, File::lock_shared));
+    let second_tier = SECOND_TIER
+        .iter()
+        .map(|test| trial(test, File::lock_shared).with_ignored_flag(true));
     let alone = ALONE.iter().map(|test| trial(test, File::lock));
     let matches = |name: &str, filter: &str| name == filter || !arguments.exact && name.contains(filter);
     let is_wanted =
         |it: &Trial| filters.is_empty() || filters.iter().any(|filter| matches(it.name(), filter));
-    libtest_mimic::run(&arguments, together.chain(alone).filter(is_wanted).collect()).exit()
+    libtest_mimic::run(
+        &arguments,
+        together
+            .chain(second_tier)
+            .chain(alone)
+            .filter(is_wanted)
+            .collect(),
+    )
+    .exit()
 }
 
 fn trial(&(name, test): &(&'static str, Test), lock: fn(&File) -> io::Result<()>) -> Trial {

@@ -1,7 +1,9 @@
 //! Clock faults.
 
+use std::sync::Mutex;
+
 use super::{KERNEL, need_root};
-use crate::subprocess::{RunAs, TestDir, is_root};
+use crate::subprocess::{RunAs, TestDir};
 
 pub(super) fn as_root() -> Result<(), String> {
     let test_dir = TestDir::open();
@@ -20,24 +22,30 @@ pub(super) fn as_user() -> Result<(), String> {
     Ok(())
 }
 
-/// As root, and as an ordinary user without namespaces.
 pub(super) fn without_tracing() -> Result<(), String> {
+    by_faketime(RunAs::WithoutTracing, "auto")
+}
+
+pub(super) fn without_tracing_as_user() -> Result<(), String> {
+    need_root()?;
+    by_faketime(RunAs::NobodyWithoutTracing, "proxy")
+}
+
+fn by_faketime(run_as: RunAs, network: &str) -> Result<(), String> {
+    // Each compares the machine's shared memory with what it was before.
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _turn = ONE_AT_A_TIME.lock();
     let before = shared();
     let test_dir = TestDir::open();
-    let mut scenarios = vec![test_dir.scenario(RunAs::WithoutTracing, "clocks", "auto")];
-    if is_root() {
-        scenarios.push(test_dir.scenario(RunAs::NobodyWithoutTracing, "clocks", "proxy"));
+    let mut scenario = test_dir.scenario(run_as, "clocks", network);
+    scenario.succeed();
+    let output = scenario.output();
+    if output.contains("libfaketime is not installed") {
+        return Err("libfaketime is missing (apt-get install libfaketime)".into());
     }
-    for mut scenario in scenarios {
-        scenario.succeed();
-        let output = scenario.output();
-        if output.contains("libfaketime is not installed") {
-            return Err("libfaketime is missing (apt-get install libfaketime)".into());
-        }
-        need_clocks(&output)?;
-        assert!(output.contains("clocks are changed by libfaketime"), "{output}");
-        assert!(output.contains("has not loaded libfaketime"), "{output}");
-    }
+    need_clocks(&output)?;
+    assert!(output.contains("clocks are changed by libfaketime"), "{output}");
+    assert!(output.contains("has not loaded libfaketime"), "{output}");
     assert_eq!(shared(), before);
     Ok(())
 }

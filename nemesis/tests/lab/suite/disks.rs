@@ -8,8 +8,13 @@ use crate::subprocess::{RunAs, TestDir, eventually, is_root, marked, namespaces_
 pub(super) fn as_root() -> Result<(), String> {
     need_root()?;
     need_netns()?;
-    run_scenario(RunAs::Self_, "proxy")?;
     run_scenario(RunAs::Self_, "netns").map(drop)
+}
+
+pub(super) fn behind_a_proxy() -> Result<(), String> {
+    need_root()?;
+    need_netns()?;
+    run_scenario(RunAs::Self_, "proxy").map(drop)
 }
 
 /// If only root may open `/dev/fuse`, the test mounts an accessible copy in its own namespace.

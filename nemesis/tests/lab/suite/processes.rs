@@ -9,14 +9,19 @@ use super::{KERNEL, need_netns, need_root};
 use crate::subprocess::{RunAs, TestDir, eventually, is_root, marked};
 
 pub(super) fn as_root() -> Result<(), String> {
+    with_groups("auto")
+}
+
+pub(super) fn behind_a_proxy() -> Result<(), String> {
+    with_groups("proxy")
+}
+
+fn with_groups(network: &str) -> Result<(), String> {
     need_root()?;
     let test_dir = TestDir::open();
-    for network in ["auto", "proxy"] {
-        let mut scenario = test_dir.scenario(RunAs::Self_, "processes", network);
-        scenario.succeed();
-        had_groups(&scenario.output())?;
-    }
-    Ok(())
+    let mut scenario = test_dir.scenario(RunAs::Self_, "processes", network);
+    scenario.succeed();
+    had_groups(&scenario.output())
 }
 
 fn had_groups(output: &str) -> Result<(), String> {
