@@ -5,25 +5,25 @@ use std::path::Path;
 use std::process::{Command, Output};
 
 use serde_json::Value;
-use tempfile::TempDir;
 
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::longer_runs::LongerRuns;
 use crate::support::{has_netns, has_python, json, partita, printed, root, skip_without, turn};
 
 /// A folder with the sample in `shop`.
-fn sample() -> Option<TempDir> {
+fn sample() -> Option<Folder> {
     let has = |program: &str| Command::new(program).arg("--version").output().is_ok();
     let is_possible = has_netns() && has_python() && has("redis-server");
     if skip_without("namespaces, python3 and redis-server", is_possible) {
         return None;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     assert!(run(&home, "new shop --from application").status.success());
     Some(home)
 }
 
-fn run(home: &TempDir, line: &str) -> Output {
+fn run(home: &Folder, line: &str) -> Output {
     let _turn = turn();
     let mut command = partita(&Vec::from_iter(line.split_whitespace()));
     command.current_dir(home).output().unwrap()
@@ -31,7 +31,7 @@ fn run(home: &TempDir, line: &str) -> Output {
 
 /// What a run with `--json` tells. A slow machine gets more time to come to this exit code.
 #[track_caller]
-fn told_with(code: i32, home: &TempDir, line: &str) -> Value {
+fn told_with(code: i32, home: &Folder, line: &str) -> Value {
     let _turn = turn();
     let mut command = partita(&Vec::from_iter(line.split_whitespace()));
     json(&command.current_dir(home).output_for(code))
@@ -58,7 +58,7 @@ fn assert_plain(said: &str) {
     assert!(said.lines().all(|line| line.len() < 500), "{said}");
 }
 
-fn mend(home: &TempDir) {
+fn mend(home: &Folder) {
     replace(
         &home.path().join("shop/worker.py"),
         "str] = {}",
@@ -193,7 +193,7 @@ fn queue(flaw: &str, cluster: &str, code: i32, part: &str) {
     if skip_without("namespaces and python3", has_netns() && has_python()) {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     fs::copy(
         root().join("harness/tests/nodes/job_queue.py"),
         home.path().join("jobs.py"),

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::folder::Folder;
 use crate::longer_runs::{LongerRuns as _, run_for};
 use crate::support::{
     assert_run_documented, free_port, json, partita, printed, root, run, skip_without, turn,
@@ -15,7 +16,7 @@ use crate::support::{
 
 /// Three nodes of etcd that the test started, each with a file that holds its pid.
 struct Etcd {
-    home: tempfile::TempDir,
+    home: Folder,
     nodes: Vec<(String, u16, Child)>,
 }
 
@@ -25,7 +26,7 @@ impl Etcd {
         if skip_without("etcd", there) {
             return None;
         }
-        let home = tempfile::tempdir().unwrap();
+        let home = Folder::new();
         let ports: Vec<_> = (0..6).map(|_| free_port()).collect();
         let url = |port: u16| format!("http://127.0.0.1:{port}");
         let all: Vec<_> = (0..3)

@@ -4,8 +4,7 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use tempfile::TempDir;
-
+use crate::folder::Folder;
 use crate::longer_runs::until_enough;
 use crate::seeds::{SEEDED, pass_seed};
 use crate::support::{printed, root, skip_optional, until};
@@ -21,7 +20,7 @@ pub(crate) const KUBERNETES: (&str, &str) = (
 pub(crate) struct Bed {
     /// `unshare`. Its child is the first process inside, and ends when its input does.
     outside: Child,
-    folder: TempDir,
+    folder: Folder,
 }
 
 impl Bed {
@@ -33,7 +32,7 @@ impl Bed {
         if skip_optional(&format!("root, namespaces and {programs}"), is_there) {
             return None;
         }
-        let folder = tempfile::tempdir().unwrap();
+        let folder = Folder::new();
         let log = File::create(folder.path().join("log")).unwrap();
         let mut unshare = Command::new("unshare");
         unshare.args("--net --mount --uts --ipc --pid --fork --mount-proc --kill-child".split(' '));

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
+use crate::folder::Folder;
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{
     has_netns, json, lacks_python, partita, printed, root, run, skip_optional, skip_without, turn,
@@ -52,7 +53,7 @@ fn store(home: &Path, definition: &str) -> Option<String> {
 #[test]
 fn a_violation_is_repeated_from_its_archive_alone() {
     let _turn = turn();
-    let [home, elsewhere] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let [home, elsewhere] = [(); 2].map(|()| Folder::new());
     let Some(target) = store(home.path(), DEFINITION) else {
         return;
     };
@@ -147,7 +148,7 @@ fn a_violation_is_repeated_from_its_archive_alone() {
 #[test]
 fn a_node_that_does_not_start_is_looked_into() {
     let _turn = turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let hangs = DEFINITION.replace("python3 -u forgets.py {port} {data}", "sleep 9999");
     let Some(target) = store(home.path(), &(hangs + "[cluster]\nstart_limit = '1s'\n")) else {
         return;
@@ -162,7 +163,7 @@ fn a_node_that_does_not_start_is_looked_into() {
 #[test]
 fn a_plain_pass_has_no_diagnostics_and_nothing_to_report() {
     let _turn = turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let Some(target) = store(home.path(), DEFINITION) else {
         return;
     };
@@ -195,7 +196,7 @@ fn a_plain_pass_has_no_diagnostics_and_nothing_to_report() {
 #[test]
 fn the_evidence_of_a_node_on_another_machine_is_fetched() {
     let _turn = turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let Some(target) = store(home.path(), &DEFINITION.replace("about {name}", "about {data}")) else {
         return;
     };
@@ -250,7 +251,7 @@ fn the_evidence_of_a_node_on_another_machine_is_fetched() {
 /// Runs a system for too short a time, and checks where its dump goes.
 fn assert_dumped(target: &str, sign: &str) {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let options = "--nodes 3 --nemesis none --time-limit 1s --min-ok 1000000";
     let output = run(
         runs.path(),

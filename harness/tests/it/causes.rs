@@ -7,6 +7,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::longer_runs::LongerRuns;
 use crate::support::{has_netns, json, partita, printed, root, skip_without, small_turn};
@@ -20,7 +21,7 @@ fn resets_shrink_to_one_lost_reply_which_tells_a_fix_from_a_rebuild() {
     if skip_without("namespaces and python3", has_netns() && python.is_ok()) {
         return;
     }
-    let (_turn, home) = (small_turn(), tempfile::tempdir().unwrap());
+    let (_turn, home) = (small_turn(), Folder::new());
     let python = String::from_utf8(python.unwrap().stdout).unwrap();
     let write = |name: &str, text: &str| fs::write(home.path().join(name), text).unwrap();
     let source = fs::read_to_string(root().join("harness/tests/nodes/retries.py")).unwrap();

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
+use crate::folder::Folder;
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::seeds::{SEEDED, pass_seed};
 use crate::support::{partita, printed, root, skip_without, small_turn};
@@ -73,7 +74,7 @@ fn for_each_workload(test: impl Fn(&str, &str, &Path) + Sync) {
             let test = &test;
             scope.spawn(move || {
                 let _turn = small_turn();
-                test(workload, row, tempfile::tempdir().unwrap().path());
+                test(workload, row, Folder::new().path());
             });
         }
     });
@@ -178,7 +179,7 @@ fn each_starter_in_go_builds_and_passes_alone() {
 
 #[test]
 fn a_starter_that_cannot_be_written_is_refused_and_leaves_nothing() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     fs::write(home.path().join("node.py"), "mine").unwrap();
     for (arguments, wrong) in [
         ("mine --language c++", "only `--from embedded` comes in C++"),

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use crate::folder::Folder;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{lacks_python, partita, printed, root, turn};
 
@@ -12,7 +13,7 @@ fn ends(bug: &str, code: i32, text: &str) {
     if lacks_python() {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     fs::copy(
         root().join("harness/tests/nodes/toy_changes.py"),
         home.path().join("client.py"),

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::folder::Folder;
 use crate::support::{partita, printed, root};
 
 fn write(directory: &Path, name: &str, lines: &[&str]) -> String {
@@ -26,7 +27,7 @@ const STALE: &str = r#"{"process":1,"type":"ok","f":"read","value":null}"#;
 
 #[test]
 fn verdicts_are_exit_codes_and_join_to_the_worst() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let valid = write(
         directory.path(),
         "valid.jsonl",
@@ -58,7 +59,7 @@ fn verdicts_are_exit_codes_and_join_to_the_worst() {
 
 #[test]
 fn a_violation_without_times_or_concurrency_gets_no_advice_about_either() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let text = |last: &str| {
         let lines = [&[WRITE[0], WRITE[1]].repeat(50)[..], &[READ[0], last]].concat();
         let file = write(directory.path(), "history.jsonl", &lines);
@@ -77,7 +78,7 @@ fn a_violation_without_times_or_concurrency_gets_no_advice_about_either() {
 
 #[test]
 fn json_is_one_object_and_nothing_else() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let invalid = write(
         directory.path(),
         "invalid.jsonl",
@@ -98,7 +99,7 @@ fn json_is_one_object_and_nothing_else() {
 
 #[test]
 fn bad_input_is_reported_by_file_and_line() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let torn = write(
         directory.path(),
         "torn.jsonl",
@@ -131,7 +132,7 @@ fn bad_input_is_reported_by_file_and_line() {
 /// An error in a file is reported with its position, and does nothing worse than reject the file.
 #[test]
 fn each_kind_of_bad_input_has_its_message() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let check = |model: &str, lines: &[&str]| {
         let file = write(directory.path(), "history.jsonl", lines);
         let output = partita(&["check", &file, "--model", model]).output().unwrap();
@@ -197,7 +198,7 @@ fn each_kind_of_bad_input_has_its_message() {
 
 #[test]
 fn a_spent_budget_is_unknown() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let file = write(
         directory.path(),
         "h.jsonl",
@@ -214,7 +215,7 @@ fn a_spent_budget_is_unknown() {
 
 #[test]
 fn a_history_may_come_from_standard_input_or_from_a_directory() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let history = [WRITE[0], WRITE[1], READ[0], STALE];
     let file = write(directory.path(), "history.jsonl", &history);
     let output = partita(&["check", "-"])
@@ -234,7 +235,7 @@ fn a_history_may_come_from_standard_input_or_from_a_directory() {
     assert_eq!(torn.status.code(), Some(3), "{}", printed(&torn));
     let output = partita(&["check"]).arg(directory.path()).output().unwrap();
     assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
-    let empty = tempfile::tempdir().unwrap();
+    let empty = Folder::new();
     let output = partita(&["check"]).arg(empty.path()).output().unwrap();
     assert_eq!(output.status.code(), Some(254), "{}", printed(&output));
     assert!(
@@ -246,7 +247,7 @@ fn a_history_may_come_from_standard_input_or_from_a_directory() {
 
 #[test]
 fn findings_about_the_test_are_reported_and_change_no_verdict() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let failed = [
         WRITE[0],
         READ[0],
@@ -281,7 +282,7 @@ fn findings_about_the_test_are_reported_and_change_no_verdict() {
 
 #[test]
 fn a_report_of_one_history_is_one_page() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let file = write(
         directory.path(),
         "stale.jsonl",
@@ -318,7 +319,7 @@ fn a_report_of_one_history_is_one_page() {
 
 #[test]
 fn every_format_is_read_plain_and_compressed() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let edn = write(
         directory.path(),
         "history.edn",
@@ -447,7 +448,7 @@ fn histories_of_other_tools_are_understood() {
 
 #[test]
 fn a_pass_can_be_proved_and_a_false_proof_is_refused() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let history = write(
         directory.path(),
         "valid.jsonl",

@@ -7,6 +7,7 @@ use std::process::Command;
 use partita_nemesis::fault;
 use partita_nemesis::sandbox::NetworkKind;
 
+use crate::folder::Folder;
 use crate::support::{lacks_python, partita, printed, root, skip_optional, turn, until};
 
 /// All that a template caches of a hunt.
@@ -60,7 +61,7 @@ fn a_night_fails_for_a_new_bug_or_an_error_and_goes_on_from_its_cache() {
     if lacks_python() {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let (home, server) = (home.path(), home.path().join("mykv/server.py"));
     partita(&["new", "mykv"]).current_dir(home).output().unwrap();
     let correct = fs::read_to_string(&server).unwrap();

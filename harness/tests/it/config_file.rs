@@ -3,14 +3,15 @@
 use std::path::Path;
 use std::process::{Command, Output};
 
+use crate::folder::Folder;
 use crate::support::{partita, printed};
 
 /// A user's home, with two folders to work in.
-struct User(tempfile::TempDir);
+struct User(Folder);
 
 impl User {
     fn new() -> User {
-        let home = tempfile::tempdir().unwrap();
+        let home = Folder::new();
         for folder in ["a", "b/below"] {
             std::fs::create_dir_all(home.path().join(folder)).unwrap();
         }

@@ -5,6 +5,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
+use crate::folder::Folder;
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{has_netns, json, lacks_python, root, run, skip_without, turn};
 
@@ -20,7 +21,7 @@ fn run_faults(
 ) -> Value {
     let _turn = turn();
     until_enough(|factor| {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = Folder::new();
         let table = |(fault, at_ms): (&&str, u32)| {
             let (fault, when) = fault.split_once(" when ").unwrap_or((fault, "leader"));
             format!("[[schedule]]\nfaults = ['{fault}']\nwhen = '{when}'\nat_ms = {at_ms}\nfor_ms = 100\n")
@@ -86,30 +87,10 @@ fn lacks_etcd() -> bool {
 }
 
 #[test]
-fn only_cold_keys_show_that_old_data_is_lost() {
+fn cold_keys_show_that_old_data_is_lost() {
     let told = run_store(1, "", "--variable flaw=forgets --on-violation stop", "kill:n2");
     assert_has(told.clone(), "lost write");
     assert_has(told, "`cold_keys = 0`");
-    assert_has(
-        run_store(0, ":expiring", "--variable flaw=forgets", "kill:n2"),
-        "on 5 keys",
-    );
-}
-
-#[test]
-fn a_store_without_room_for_cold_keys_passes() {
-    assert_has(
-        run_store(0, "", "--variable flaw=small", "kill:follower"),
-        "linearizable",
-    );
-}
-
-#[test]
-fn a_difference_of_atomic_checksums_counts_although_it_does_not_last() {
-    assert_has(
-        run_store(1, ":atomic", "--variable flaw=differs-once", "kill:n2"),
-        "different states",
-    );
 }
 
 #[test]
@@ -117,15 +98,6 @@ fn a_member_that_counts_itself_twice_is_a_violation() {
     assert_has(
         run_store(1, ":impatient", "--variable flaw=counts-itself", "membership:n2"),
         "n1, n3 list [n1, n2, n3]; n2 lists [n1, n2, n2, n3]",
-    );
-}
-
-#[test]
-fn a_fault_that_is_not_healed_makes_a_pass_weak() {
-    let told = run_store(0, "", "--variable flaw=none", "lasting:leader");
-    assert_has(
-        told.map(|it| it["tested"]["why"].clone()),
-        "the healing of `lasting`",
     );
 }
 

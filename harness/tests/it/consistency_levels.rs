@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use crate::folder::Folder;
 use crate::longer_runs::run_for;
 use crate::support::{json, partita, printed, root, small_turn};
 
@@ -28,7 +29,7 @@ fn expect(home: &Path, command: &str, code: i32, text: &str) {
 
 #[test]
 fn each_level_has_its_own_verdict_and_proof() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let home = home.path();
     std::fs::write(home.join("late"), LATE).unwrap();
     std::fs::write(home.join("own"), LATE.replace("\"process\":2", "\"process\":1")).unwrap();
@@ -75,7 +76,7 @@ fn each_level_has_its_own_verdict_and_proof() {
 
 #[test]
 fn a_level_that_does_not_fit_is_refused_with_those_that_do() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     for (options, text) in [
         (
             "lock --consistency eventual",
@@ -95,7 +96,7 @@ fn a_level_that_does_not_fit_is_refused_with_those_that_do() {
 #[test]
 fn final_reads_ask_every_node_even_with_one_client() {
     let _turn = small_turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let node = root().join("harness/examples/maelstrom/g_set.py");
     let options = "--workload g-set --nodes 3 --concurrency 1 --nemesis none --time-limit 1s --min-ok 1";
     let words = ["maelstrom", "--binary", node.to_str().unwrap()]
@@ -140,7 +141,7 @@ for line in sys.stdin:
 #[ignore = "second tier: waits twice for convergence"]
 fn nothing_is_called_lost_while_a_node_does_not_answer() {
     let _turn = small_turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let node = home.path().join("loner.py");
     std::fs::write(&node, LONER).unwrap();
     let options = "--workload g-set --nodes 2 --concurrency 2 --nemesis none --time-limit 1s --min-ok 1";

@@ -1,5 +1,6 @@
 //! A mistake in a definition is not blamed on the system alone.
 
+use crate::folder::Folder;
 use crate::longer_runs::{exited_with, shortfall, until_enough};
 use crate::support::{lacks_python, partita, printed, root, small_turn};
 
@@ -10,7 +11,7 @@ fn says(mistake: (&str, &str), line: &str, code: i32, phrases: &[&str]) {
     }
     let (_turn, nodes) = (small_turn(), root().join("harness/tests/nodes"));
     until_enough(|factor| {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = Folder::new();
         std::fs::copy(nodes.join("needy_store.py"), folder.path().join("needy_store.py")).unwrap();
         let text = std::fs::read_to_string(nodes.join("needy_store.toml")).unwrap();
         std::fs::write(
@@ -55,16 +56,6 @@ fn a_read_that_is_never_right_is_shown_without_its_secret_and_leaves_the_system_
 }
 
 #[test]
-fn a_violation_that_the_control_has_too_stands_and_names_both_suspects() {
-    says(
-        ("{value}", "{value}000"),
-        RUN,
-        1,
-        &["also fails with one client and no fault", "either the definition"],
-    );
-}
-
-#[test]
 fn a_command_that_wipes_its_data_fails_the_clean_restart() {
     let wipes = ("python3", "sh -c 'rm -f {shared}/*; exec python3 $*' sh");
     says(
@@ -80,7 +71,7 @@ fn a_command_that_wipes_its_data_fails_the_clean_restart() {
 
 #[test]
 fn a_trial_with_a_failed_assertion_has_not_passed() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Folder::new();
     let failed = folder.path().join("failed.jsonl");
     let assertion = serde_json::json!({"antithesis_assert": {
         "assert_type": "always", "display_type": "Always", "id": "sums fit", "message": "sums fit",

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use crate::folder::Folder;
 use crate::support::{partita, printed};
 
 const HOSTILE: &str = "k\u{1b}[2J\u{1b}]0;t\u{7}\u{1b}[8m\u{9b}2J\u{202e}\r\nFORGED\n::error::x ##[error]y";
@@ -44,7 +45,7 @@ fn assert_inert(words: &[&str], code: i32) {
 
 #[test]
 fn keys_values_and_nodes_of_a_violation_stay_text() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let file = history(
         home.path(),
         &[
@@ -69,7 +70,7 @@ fn keys_values_and_nodes_of_a_violation_stay_text() {
 
 #[test]
 fn orders_and_refusals_stay_text() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let file = history(
         home.path(),
         &[("write", json!(1), json!(1)), ("read", Value::Null, json!(1))],

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
+use crate::folder::Folder;
 use crate::support::{partita, printed, processes_with, turn, until_fault};
 
 /// The latest moment of a kill, after the start or the first fault.
@@ -103,7 +104,7 @@ fn whenever_the_controller_is_killed_nothing_is_left() {
     let kills = number("PARTITA_KILLS").unwrap_or(KILLS);
     let seed = number("PARTITA_SEED").unwrap_or(1);
     let mut state = seed;
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let tracks = runs.path().join("schedule.toml");
     std::fs::write(&tracks, schedule()).unwrap();
     let (before, clock) = (host(), wall_clock());

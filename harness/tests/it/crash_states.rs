@@ -4,16 +4,16 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
-use tempfile::TempDir;
 
 use crate::disks::disks_can_fail;
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::longer_runs::{run_for, shortfall, until_enough};
 use crate::storage_engines::{live, store};
 use crate::support::{json, partita, printed, skip_optional, turn};
 
 /// The store with this mistake, and these lines before and in its `[ordered-map]`. `None` if the test must skip.
-fn with(mistake: &str, before: &str, calls: &str) -> Option<(TempDir, String)> {
+fn with(mistake: &str, before: &str, calls: &str) -> Option<(Folder, String)> {
     let (home, target) = store(&format!("'{mistake}'"))?;
     let text = fs::read_to_string(&target).unwrap();
     let text = text.replace("[ordered-map]", &format!("{before}\n[ordered-map]\n{calls}"));
@@ -24,7 +24,7 @@ fn with(mistake: &str, before: &str, calls: &str) -> Option<(TempDir, String)> {
 const RECOVER: &str = "recover = { post = '/recover', body = '{directory}' }";
 
 /// Runs lives that must end with this exit code. A violation ends them, so they get ample time for one.
-fn lives(expected: i32, (home, target): &(TempDir, String), faults: &str) -> (Value, PathBuf) {
+fn lives(expected: i32, (home, target): &(Folder, String), faults: &str) -> (Value, PathBuf) {
     let limit = if expected == 1 { "300s" } else { "4s" };
     let options = "--workload short-lives --min-ok 1 --seed 1 --operation-timeout 60s --nemesis";
     let arguments =

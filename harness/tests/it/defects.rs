@@ -2,6 +2,7 @@
 
 use std::process::{Command, Output};
 
+use crate::folder::Folder;
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{copy_for_all, json, partita, printed, root, run, skip_without, turn};
 
@@ -22,7 +23,7 @@ pub(crate) fn reports_an_anomaly(output: Output) -> Result<(), TooLittle> {
 pub(crate) fn found(defect: &str, nemesis: &str) {
     let _turn = turn();
     until_enough(|factor| {
-        let runs = tempfile::tempdir().unwrap();
+        let runs = Folder::new();
         let mut command = partita(&["run", "--json", "--defect", defect, "--nemesis", nemesis]);
         command
             .args([
@@ -44,7 +45,7 @@ pub(crate) fn found(defect: &str, nemesis: &str) {
 #[test]
 fn our_schedules_wait_for_lines_that_our_servers_write() {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let output = run(
         runs.path(),
         &["--nodes", "3", "--nemesis", "none", "--time-limit", "1s"],
@@ -110,7 +111,7 @@ fn an_ordinary_user_finds_stale_reads_too() {
     ) {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     std::fs::set_permissions(home.path(), std::os::unix::fs::PermissionsExt::from_mode(0o777)).unwrap();
     let program = copy_for_all(home.path());
     until_enough(|factor| {

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::folder::Folder;
 use crate::longer_runs::{LongerRuns as _, run_for};
 use crate::support::{has_netns, json, lacks_python, partita, printed, root, run, skip_without, turn};
 
@@ -60,7 +61,7 @@ fn a_run_can_be_repeated_without_its_definition() {
     if lacks_python() {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let runs = home.path().join("runs");
     let definition = sample(home.path(), "python", ("", ""));
     let (code, told) = test(1, &runs, &definition, &["--on-violation", "stop"]);
@@ -87,7 +88,7 @@ fn broken_clients_neither_stop_a_run_nor_blame_the_system() {
     if lacks_python() {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let runs = home.path().join("runs");
     let broken = "sh -c 'echo to be kept >&2; read line; yes'";
     let definition = sample(home.path(), "shell", ("sh client.sh", broken));
@@ -116,7 +117,7 @@ fn check_target_accepts_a_correct_definition_and_explains_a_wrong_one() {
     if lacks_python() {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let check = |definition: &Path| partita(&["check-target"]).arg(definition).output().unwrap();
     let right = check(&sample(home.path(), "python", ("", "")));
     assert_eq!(right.status.code(), Some(0), "{}", printed(&right));
@@ -141,7 +142,7 @@ fn check_target_starts_as_many_nodes_as_the_definition_says() {
     if lacks_python() {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let definition = sample(home.path(), "python", ("[client]", "[run]\nnodes = 1\n[client]"));
     for (more, has_two) in [(&[][..], false), (&["--nodes", "2"], true)] {
         let output = partita(&["check-target"])
@@ -169,7 +170,7 @@ fn etcd_by_definition_gets_the_verdicts_of_the_built_in_target() {
     {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let definition = definitions().join("etcd-gateway.toml");
     let (code, told) = test(0, home.path(), &definition, &[]);
     assert_eq!(code, Some(0), "{told:#}");
@@ -180,7 +181,7 @@ fn etcd_by_definition_gets_the_verdicts_of_the_built_in_target() {
 #[test]
 fn administration_status_and_checksums_of_a_definition_are_used() {
     let _turn = turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let definition = definitions().join("raft-by-http.toml");
     let arguments = [
         definition.to_str().unwrap(),

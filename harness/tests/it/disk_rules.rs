@@ -3,6 +3,7 @@
 use std::fs;
 
 use crate::disks::disks_can_fail;
+use crate::folder::Folder;
 use crate::support::{lacks_python, partita, printed, root, skip_optional, turn};
 
 /// Runs one life of `one_page_map.py`, and checks its exit code and a part of what is printed.
@@ -11,7 +12,7 @@ fn live(way: &str, definition: &str, plan: &str, code: i32, said: &str) {
     if skip_optional("root and /dev/fuse", disks_can_fail()) || lacks_python() {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let definition = format!(
         r#"{definition}
         node.command = "python3 -BS '{}' {{address}} {{data}} {way}"

@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::process::Command;
 
 use crate::defects::found;
+use crate::folder::Folder;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{copy_for_all, json, lacks_python, partita, printed, root, skip_optional, turn};
 
@@ -18,7 +19,7 @@ fn a_sound_server_keeps_its_promises_through_power_cuts() {
     if skip_optional("root and /dev/fuse", disks_can_fail()) {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let arguments = [
         "--nemesis",
         "power-cut,torn-writes",
@@ -58,7 +59,7 @@ fn mapped(expected: i32, quirk: &str) -> Option<(i32, String)> {
     if skip_optional("root and /dev/fuse", disks_can_fail()) || lacks_python() {
         return None;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let output = Command::new("sh")
         .args([
             "-c",
@@ -130,7 +131,7 @@ fn an_unsupported_fault_is_refused_before_the_run() {
     if skip_optional("root, setpriv, and a /dev/fuse that is root's alone", here) {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     std::fs::set_permissions(home.path(), std::fs::Permissions::from_mode(0o777)).unwrap();
     let program = copy_for_all(home.path());
     let output = Command::new("setpriv")

@@ -5,6 +5,7 @@ use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
+use crate::folder::Folder;
 use crate::seeds::SEEDED;
 use crate::support::{has_netns, partita, printed, root, skip_optional, skip_without, turn};
 
@@ -14,6 +15,7 @@ const NOT_RUN: &[(&str, &str)] = &[
     ("cargo install", "`ci/install-test` installs"),
     (".ci/run", "it builds the workspace and runs its tests"),
     ("ci/all", "it runs this test"),
+    ("ci/record-runs", "it rewrites files of the repository"),
     ("ci/quick", "it builds the workspace and runs its tests"),
     ("docker ", "it builds and runs an image on the machine"),
     (
@@ -227,7 +229,7 @@ fn shell(command: &str, folder: &Path, programs: &Path) -> Output {
 /// Runs a page's commands one after another, and gives those that failed.
 fn failures(path: &Path, programs: &Path) -> Vec<String> {
     let page = Page::read(path);
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let mut failures = Vec::new();
     'commands: for line in &page.commands {
         if NOT_RUN.iter().any(|(part, _)| line.contains(part)) {
@@ -274,7 +276,7 @@ fn failures(path: &Path, programs: &Path) -> Vec<String> {
 #[test]
 #[ignore = "second tier"]
 fn commands_in_the_docs_work_as_they_stand() {
-    let programs = tempfile::tempdir().unwrap();
+    let programs = Folder::new();
     symlink(env!("CARGO_BIN_EXE_partita"), programs.path().join("partita")).unwrap();
     let mut pages = crate::support::manual_pages();
     let stories = crate::doc_links::files(&root().join("harness/examples/real-bugs"), &["md"]);
@@ -296,7 +298,7 @@ fn commands_in_the_docs_work_as_they_stand() {
 
 #[test]
 fn the_plan_that_is_built_in_leaves_out_what_is_not_installed() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let listed = partita(&["matrix", "--dry-run"])
         .current_dir(&home)
         .env("PATH", "")

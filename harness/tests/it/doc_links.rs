@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::folder::Folder;
 use crate::support::root;
 
 /// The files below a folder that have one of these extensions. Skips links, hidden folders and build output.
@@ -85,7 +86,7 @@ fn assert_none(files: &[PathBuf], broken: impl Fn(&Path) -> Vec<String>) {
 
 #[test]
 fn missing_files_and_headings_are_noticed() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Folder::new();
     let page = folder.path().join("a.md");
     fs::write(
         folder.path().join("b.md"),

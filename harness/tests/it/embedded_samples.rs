@@ -10,6 +10,7 @@ use std::process::{Child, Command, Stdio};
 use serde_json::{Value, json};
 
 use crate::disks::disks_can_fail;
+use crate::folder::Folder;
 use crate::storage_engines::live;
 use crate::support::{free_port, partita, printed, skip_optional, skip_without, turn, until};
 
@@ -81,7 +82,7 @@ impl Server {
 
     /// Recovers a copy of the data, after this change to each file.
     fn recover(&self, change: impl Fn(&mut Vec<u8>)) -> Option<Value> {
-        let copy = tempfile::tempdir().unwrap();
+        let copy = Folder::new();
         for file in fs::read_dir(self.folder.join("data")).unwrap().flatten() {
             let mut bytes = fs::read(file.path()).unwrap();
             change(&mut bytes);
@@ -166,7 +167,7 @@ fn check_drawn_lives(home: &Path, target: &str) {
 
 fn check(language: &str, further_variants: &[(&str, i32)]) {
     let _turn = turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let mut new = partita(&["new", "mine", "--from", "embedded", "--language", language]);
     assert!(new.current_dir(&home).output().unwrap().status.success());
     let folder = home.path().join("mine");

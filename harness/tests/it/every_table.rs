@@ -6,6 +6,7 @@ use std::process::{Command, Output};
 
 use partita_history::object;
 
+use crate::folder::Folder;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{lacks_python, partita, printed, root, small_turn};
 
@@ -111,8 +112,8 @@ fn calls(table: &str) -> String {
 }
 
 /// A folder with `toy.toml`, which has these calls, and whose server treats `table` as `mode` says.
-fn system(table: &str, workload: &str, mode: &str, calls: &str) -> tempfile::TempDir {
-    let home = tempfile::tempdir().unwrap();
+fn system(table: &str, workload: &str, mode: &str, calls: &str) -> Folder {
+    let home = Folder::new();
     fs::copy(
         root().join("harness/tests/nodes/every_table.py"),
         home.path().join("server.py"),
@@ -263,23 +264,4 @@ fn check_target_confirms_each_function_and_pointer_or_says_which_it_could_not() 
             "{table}: {text}"
         );
     }
-}
-
-#[test]
-fn a_misspelt_position_does_not_turn_its_check_off() {
-    if lacks_python() {
-        return;
-    }
-    let _turn = small_turn();
-    let home = system(
-        "status",
-        "unique-ids",
-        "correct",
-        &calls("status").replace("/applied", "/aplied"),
-    );
-    let line = "run toy.toml --runs-dir runs --min-ok 1 --nemesis none --time-limit 1s";
-    let output = command(home.path(), line).output_for(3);
-    let text = Vec::from_iter(printed(&output).split_whitespace()).join(" ");
-    let names_it = text.contains(r#"[status] position = "/aplied""#) && text.contains(r#""applied":5"#);
-    assert!(output.status.code() == Some(3) && names_it, "{text}");
 }

@@ -1,6 +1,7 @@
 //! Faults at failpoints, on a node whose one weak moment lasts microseconds.
 
 use crate::disks::disks_can_fail;
+use crate::folder::Folder;
 use crate::longer_runs::{TooLittle, until_enough};
 use crate::support::{lacks_python, partita, printed, root, skip_optional, turn};
 
@@ -10,7 +11,7 @@ fn run(expected: i32, faults: &[(&str, &str)]) -> Option<(i32, String)> {
     if skip_optional("root and /dev/fuse", disks_can_fail()) || lacks_python() {
         return None;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let table = |&(fault, when): &(&str, &str)| {
         format!("[[schedule]]\nfaults = [\"{fault}\"]\nat_ms = 100\nfor_ms = 20\nwhen = \"{when}\"\n")
     };

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::folder::Folder;
 use crate::longer_runs::{LongerRuns as _, run_for};
 use crate::support::{json, partita, printed, skip_without, turn};
 
@@ -92,7 +93,7 @@ fn planned(run: &Path) -> toml::Value {
 #[ignore = "second tier: the first has this rule on stored data"]
 fn faults_outlast_a_slow_election_and_the_run_keeps_their_times() {
     let _turn = turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let Some(definition) = store(home.path(), "") else {
         return;
     };
@@ -121,7 +122,7 @@ fn faults_outlast_a_slow_election_and_the_run_keeps_their_times() {
 #[test]
 fn failing_final_reads_do_not_delay_a_certain_violation() {
     let _turn = turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let more = "environment = { STALE = \"1\" }\n[cluster]\nrecovery_limit = \"10m\"\n";
     let Some(definition) = store(home.path(), more) else {
         return;
@@ -151,7 +152,7 @@ fn a_short_cut_does_not_wait_for_the_probe_of_a_long_delay() {
     if skip_without("network namespaces", crate::support::has_netns()) {
         return;
     }
-    let (_turn, home) = (turn(), tempfile::tempdir().unwrap());
+    let (_turn, home) = (turn(), Folder::new());
     let schedule = "[[schedule]]\nfaults = ['delay:n1>n2']\nat_ms = 200\nfor_ms = 5000\n\
                     settings = { delay_ms = 5000, jitter_ms = 0, counts_from = 'start' }\n\
                     [[schedule]]\nfaults = ['partition:n3']\nat_ms = 600\nfor_ms = 300\nsettings = { counts_from = 'start' }";

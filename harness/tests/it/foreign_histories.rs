@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::folder::Folder;
 use crate::support::{partita, printed, root};
 
 /// Checks a file with these options, and expects an exit code and some words.
@@ -39,7 +40,7 @@ fn expect_changed(name: &str, changes: &[(&str, &str)], options: &str, code: i32
         assert!(text.contains(from), "{from}");
         text = text.replace(from, to);
     }
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     std::fs::write(directory.path().join(name), text).unwrap();
     expect(&directory.path().join(name), options, code, words);
 }
@@ -57,7 +58,7 @@ fn initial_values_of_transactions_are_given_or_noted() {
 
 #[test]
 fn the_keys_of_a_run_began_empty() {
-    let run = tempfile::tempdir().unwrap();
+    let run = Folder::new();
     let history = r#"{"process":0,"type":"invoke","f":"txn","value":[["r","x",null]]}
 {"process":0,"type":"ok","f":"txn","value":[["r","x",[808]]]}
 "#;
@@ -291,7 +292,7 @@ fn expect_table(rows: &str, options: &str, code: i32, words: &str) {
         0 => format!("start,end,{row}\n"),
         _ => format!("{n}0,{n}5,{row}\n"),
     };
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let file = directory.path().join("table.csv");
     std::fs::write(&file, rows.split(' ').enumerate().map(row).collect::<String>()).unwrap();
     expect(&file, options, code, words);
@@ -409,7 +410,7 @@ fn adds_and_broadcasts_are_checked_as_a_set() {
 #[test]
 fn a_report_of_etcds_tests_is_judged_whole() {
     let changed = |from: &str, to: &str, options: &str, code: i32, words: &str| {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = Folder::new();
         for file in ["client-1/operations.json", "client-2/watch.json"] {
             let text = std::fs::read_to_string(sample("etcd-report").join(file)).unwrap();
             std::fs::write(

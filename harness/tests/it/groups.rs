@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde_json::{Value, json as object};
 
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::storage_engines::store;
 use crate::support::{json, partita, printed, turn, until};
@@ -183,7 +184,7 @@ fn a_finding_outlives_a_kill_while_it_is_shrunk_and_its_plan_runs_in_another_che
     let Some((home, target)) = store("'drops-batches'") else {
         return;
     };
-    let (home, moved) = (home.path(), tempfile::tempdir().unwrap());
+    let (home, moved) = (home.path(), Folder::new());
     let hunt = format!(
         "hunt map.toml --workload short-lives --nemesis none {LIVES} --jobs 1 --seed 1 --dir hunt --keep-going --json"
     );

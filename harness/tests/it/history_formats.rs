@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use crate::folder::Folder;
 use crate::support::{partita, printed, root};
 
 fn fixtures() -> std::path::PathBuf {
@@ -32,7 +33,7 @@ fn operations_with_call_and_return_are_judged() {
         "{notes:?}"
     );
 
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Folder::new();
     let table = folder.path().join("history.csv");
     fs::write(&table, "who,verb,v,from_us,to_us\na,put,1,5,9\nb,get,,10,12\n").unwrap();
     let columns = "process=who,f=verb,start=from_us,end=to_us";
@@ -53,7 +54,7 @@ fn the_reports_of_etcds_clients_are_one_history() {
 
 #[test]
 fn the_latest_test_of_jepsens_store_is_judged() {
-    let store = tempfile::tempdir().unwrap();
+    let store = Folder::new();
     for (time, value) in [("20230515T093000.000Z", 1), ("20240515T093000.000Z", 2)] {
         let test = store.path().join("register").join(time);
         fs::create_dir_all(&test).unwrap();

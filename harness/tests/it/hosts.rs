@@ -10,6 +10,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::bed::{Bed, SSH};
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{
@@ -42,11 +43,11 @@ read = { get = "/{key}", null = 404 }
 write = { put = "/{key}", body = "{value}" }
 "#;
 
-fn home() -> Option<tempfile::TempDir> {
+fn home() -> Option<Folder> {
     if lacks_python() || skip_optional("network namespaces", has_netns()) {
         return None;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let at = |name| home.path().join(name);
     fs::create_dir(at("far")).unwrap();
     // A program can't be run while a process that another test forks has it open for writing.

@@ -7,6 +7,7 @@ use std::process::{Output, Stdio};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{json, partita, printed, processes_with, turn, until_fault};
@@ -27,7 +28,7 @@ fn a_violation_ends_the_hunt_and_its_plan_fails_again() {
 }
 
 fn hunt_local_reads(factor: u32) -> Result<(), TooLittle> {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     // It shows whenever a follower is cut off.
     let defect = [
         "zab",
@@ -66,7 +67,7 @@ fn hunt_local_reads(factor: u32) -> Result<(), TooLittle> {
 #[test]
 fn a_night_runs_the_strategy_that_is_due_although_it_outlasts_the_budget() {
     let _turn = turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let (hunt, state) = (home.path().join("hunt"), home.path().join("hunt/corpus.json"));
     let night = |jobs: &str| -> serde_json::Value {
         let options = "hunt raft --nodes 3 --rate 50 --nemesis kill,pause --time-limit 4s --time-budget 1s --seed 1 --jobs";
@@ -103,7 +104,7 @@ fn a_night_runs_the_strategy_that_is_due_although_it_outlasts_the_budget() {
 #[test]
 fn a_hunt_resumes_only_with_its_own_options() {
     let _turn = turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let options = [
         "raft",
         "--time",
@@ -147,7 +148,7 @@ fn a_hunt_resumes_only_with_its_own_options() {
 #[test]
 #[ignore = "second tier: it waits for half a minute"]
 fn a_pipe_is_told_what_runs_while_no_run_ends() {
-    let (_turn, home) = (turn(), tempfile::tempdir().unwrap());
+    let (_turn, home) = (turn(), Folder::new());
     let options = "hunt raft --nodes 3 --rate 20 --nemesis pause --time-limit 45s --time 20s --jobs 1 --dir";
     let output = partita(&Vec::from_iter(options.split(' ')))
         .arg(home.path().join("hunt"))
@@ -163,7 +164,7 @@ fn a_pipe_is_told_what_runs_while_no_run_ends() {
 #[test]
 fn an_interrupted_hunt_reports_and_cleans_up() {
     let _turn = turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let directory = home.path().join("hunt");
     let child = partita(&[
         "hunt",
@@ -194,7 +195,7 @@ fn an_interrupted_hunt_reports_and_cleans_up() {
 
 #[test]
 fn invalid_hunts_are_refused_before_anything_is_written() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     for (arguments, expected) in [
         (&["--defect", "x"][..], "unknown defect `x`"),
         (&["--nemesis", "flood"], "unknown fault `flood`"),
@@ -246,7 +247,7 @@ fn hunt_after(home: &Path, first: &str, time: &str) -> Output {
 #[test]
 fn starts_that_fail_do_not_end_a_hunt_while_another_episode_works() {
     let _turn = turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     // Only the second start succeeds.
     let folder = home.path().display();
     let first = format!("mkdir {folder}/1 && exit 7; mkdir {folder}/2 || exit 7");
@@ -264,7 +265,7 @@ fn a_target_that_never_starts_ends_the_hunt_with_the_reason() {
     let _turn = turn();
     // Whether the hunt has time for many starts, or for no more than the first.
     for time in ["1h", "50ms"] {
-        let home = tempfile::tempdir().unwrap();
+        let home = Folder::new();
         let output = hunt_after(home.path(), "echo 'the reason is here' >&2; exit 7", time);
         assert_eq!(output.status.code(), Some(255), "{}", printed(&output));
         assert!(

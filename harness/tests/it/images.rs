@@ -4,6 +4,7 @@ use std::fs;
 use std::process::Command;
 
 use crate::bed::{Bed, DOCKER};
+use crate::folder::Folder;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{assert_survived, has_netns, partita, printed, root, skip_optional, skip_without, turn};
 
@@ -41,7 +42,7 @@ fn a_node_sees_the_layers_of_its_image_and_nothing_gets_out() {
     if skip_without("etcd", etcd.is_ok()) || skip_optional("network namespaces", has_netns()) {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let made = Command::new("sh")
         .args(["-ec", LAYERS])
         .current_dir(&home)

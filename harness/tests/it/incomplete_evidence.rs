@@ -2,12 +2,13 @@
 
 use serde_json::{Value, json};
 
+use crate::folder::Folder;
 use crate::support::{partita, printed};
 
 /// Checks a directory with these files, and expects an exit code and some words.
 #[track_caller]
 fn expect(files: &[(&str, &str)], options: &[&str], code: i32, words: &str) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     for (name, text) in files {
         std::fs::write(directory.path().join(name), text).unwrap();
     }

@@ -5,12 +5,13 @@ use std::path::Path;
 use partita_protocols::ProtocolKind;
 use serde_json::Value;
 
+use crate::folder::Folder;
 use crate::support::{json, printed, run, turn};
 
 /// The result of a run on three nodes, and what its check of invariants says.
 fn checked(arguments: &str) -> (Value, Value) {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let arguments = format!("{arguments} --invariants --nodes 3 --rate 100 --seed 1");
     let output = run(runs.path(), &arguments.split(' ').collect::<Vec<_>>());
     let result = json(&output);
@@ -65,7 +66,7 @@ fn a_forgotten_vote_ends_the_run_though_no_client_sees_it() {
 
 #[test]
 fn steps_of_other_programs_are_refused() {
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     for (arguments, expected) in [
         (&["etcd", "--invariants"][..], "is for the built-in servers"),
         (

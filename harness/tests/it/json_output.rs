@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde::Deserialize;
 
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::support::{json, partita, printed};
 
@@ -75,7 +76,7 @@ struct Simulated {
 
 #[test]
 fn errors_are_one_json_object_too() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let torn = home.path().join("torn.jsonl");
     std::fs::write(&torn, "{\"process\":\n").unwrap();
     let torn = torn.to_str().unwrap();
@@ -120,7 +121,7 @@ fn errors_are_one_json_object_too() {
 
 #[test]
 fn a_violation_is_reported_without_its_history() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let file = home.path().join("stale.jsonl");
     let lines = [
         r#"{"time":1000,"process":0,"type":"invoke","f":"write","key":"x","value":1,"node":"n1"}"#,
@@ -165,7 +166,7 @@ fn a_violation_is_reported_without_its_history() {
 
 #[test]
 fn the_report_of_a_simulated_run_is_named_and_found() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let run = home.path().join("found");
     let run = run.to_str().unwrap();
     let words = [

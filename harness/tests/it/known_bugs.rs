@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use crate::disks::disks_can_fail;
+use crate::folder::Folder;
 use crate::longer_runs::run_for;
 use crate::support::{has_netns, json, printed, skip_optional, skip_without, turn};
 
@@ -64,7 +65,7 @@ fn redis_sentinel_loses_writes_that_an_isolated_master_acknowledged() {
     if !redis_can_be_tested() {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let schedule = runs.path().join("schedule.toml");
     std::fs::write(&schedule, LEADER_ISOLATED).unwrap();
     let output = redis(
@@ -86,7 +87,7 @@ fn redis_sentinel_is_linearizable_while_its_master_stays() {
     if !redis_can_be_tested() {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let output = redis(0, runs.path(), &["--time-limit", "8s", "--nemesis", "none"]);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }
@@ -120,7 +121,7 @@ fn nats_loses_in_a_power_cut_what_it_acknowledged() {
     if !nats_can_be_tested() || skip_optional("root and /dev/fuse", disks_can_fail()) {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let schedule = runs.path().join("schedule.toml");
     std::fs::write(&schedule, POWER_CUT).unwrap();
     let output = nats(
@@ -143,7 +144,7 @@ fn nats_is_linearizable_while_nothing_happens() {
     if !nats_can_be_tested() {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let output = nats(0, runs.path(), &["--time-limit", "8s", "--nemesis", "none"]);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }
@@ -155,7 +156,7 @@ fn nats_serves_lists_and_logs_while_members_and_leaders_change() {
     if !nats_can_be_tested() {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let run = |options: &str| {
         let arguments = format!("nats --nodes 3 --rate 50 --time-limit 6s --seed 1 {options}");
         let told = json(&run_for(0, runs.path(), &Vec::from_iter(arguments.split(' '))));
@@ -206,7 +207,7 @@ fn an_old_leader_of_etcd_3_4_ends_a_lease_that_the_new_one_keeps() {
     {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let schedule = runs.path().join("schedule.toml");
     std::fs::write(&schedule, LEADER_STALLED).unwrap();
     let output = etcd_leased(
@@ -237,7 +238,7 @@ fn a_lease_of_etcd_stays_while_nothing_happens() {
     if skip_without("etcd (apt-get install etcd-server)", etcd_says("etcd Version: ")) {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let output = etcd_leased(0, runs.path(), &["--time-limit", "8s", "--nemesis", "none"]);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }
@@ -250,7 +251,7 @@ fn local_reads_of_etcd_may_be_stale() {
     if skip_without("etcd (apt-get install etcd-server)", etcd_says("etcd Version: ")) {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let common = [
         "etcd",
         "--nodes",

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use crate::folder::Folder;
 use crate::scripts::{self, lacks};
 use crate::support::{partita, printed, root};
 
@@ -54,7 +55,7 @@ const EVENTUAL: &[&str] = &["--consistency", "eventual"];
 
 #[test]
 fn late_is_not_lost() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let file = &directory.path().join("history.edn");
     fs::write(file, broadcast("[4 5]")).unwrap();
     expect(
@@ -83,7 +84,7 @@ fn late_is_not_lost() {
 
 #[test]
 fn a_store_of_maelstrom_is_judged_by_its_workload() {
-    let store = tempfile::tempdir().unwrap();
+    let store = Folder::new();
     let test = &store.path().join("broadcast/20250102T030405.000Z");
     save(test, &[("history.edn", &broadcast("[4 5]"))]);
     expect(store.path(), &[], 0, &["the store's workload is broadcast"]);
@@ -142,7 +143,7 @@ fn a_store_of_maelstrom_is_judged_by_its_workload() {
 
 #[test]
 fn a_store_of_jepsen_is_judged_by_its_checker() {
-    let store = tempfile::tempdir().unwrap();
+    let store = Folder::new();
     let test = store.path();
     let queue = |drained| {
         edn(&[
@@ -179,7 +180,7 @@ fn a_check_that_saw_no_final_read_makes_no_pass() {
     if lacks("python3") {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     fs::copy(
         root().join("harness/tests/nodes/job_queue.py"),
         home.path().join("jobs.py"),

@@ -14,6 +14,7 @@ use partita::model::Model;
 use partita::target::*;
 use partita::workload::{Generator, Workload};
 
+use crate::folder::{assert_check_agrees, stored_verdict};
 use crate::longer_runs::{TooLittle, until_enough};
 use crate::seeds::seeded_test;
 use crate::support::{json, printed, turn};
@@ -184,15 +185,13 @@ impl Fault for AddedFault {
     }
 }
 
-/// Asks for another try if the run did too little.
+/// Compares a run with the `check` of its own program, and asks for another try if it did too little.
 fn exercised(run: partita::Run) -> Result<partita::Run, TooLittle> {
-    let text = run.to_string();
-    match text
-        .lines()
-        .next()
-        .is_some_and(|headline| headline.contains("NOT EXERCISED"))
-    {
-        true => Err(TooLittle::Operations(text)),
+    let command = stored_verdict(run.directory())["command"].take();
+    let (starter, _) = command.as_str().unwrap().split_once(" run ").unwrap();
+    assert_check_agrees(run.directory(), Command::new(starter));
+    match stored_verdict(run.directory())["verdict"] == "not-exercised" {
+        true => Err(TooLittle::Operations(run.to_string())),
         false => Ok(run),
     }
 }

@@ -7,8 +7,8 @@ use partita_generator::random;
 use partita_target::keys;
 use partita_workloads::ordered_map::test_case::{Offer, Step, draw};
 use serde_json::json as object;
-use tempfile::TempDir;
 
+use crate::folder::Folder;
 use crate::support::{json, lacks_python, partita, printed, root, turn};
 
 const MAP: &str = r#"
@@ -41,15 +41,12 @@ register.read = { get = "/read/{key}" }
 "#;
 
 /// A folder with `store.toml`, a definition of `any_object.py`.
-struct Store(TempDir);
+struct Store(Folder);
 
 impl Store {
     /// `None` if the test must skip.
     fn with(calls: &str) -> Option<Store> {
-        let (home, program) = (
-            tempfile::tempdir().unwrap(),
-            root().join("harness/tests/nodes/any_object.py"),
-        );
+        let (home, program) = (Folder::new(), root().join("harness/tests/nodes/any_object.py"));
         let text = format!(
             "variables = {{ mistake = 0, unused = true }}\nrun.nodes = 1\nrun.operation_timeout = '1m'\nmaintenance.flush.post = '/flush'\n\
              node.command = \"python3 -BS '{}' {{address}} {{data}} {{mistake}}\"{calls}",

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Output;
 
+use crate::folder::Folder;
 use crate::longer_runs::run_for;
 use crate::support::{
     has_netns, json, lacks_python, partita, printed, root, skip_optional, turn, write_certificates,
@@ -56,8 +57,8 @@ cluster.recovery_limit = "10s"
 client.authority = "other.pem"
 "#;
 
-fn folder() -> Option<tempfile::TempDir> {
-    let folder = tempfile::tempdir().unwrap();
+fn folder() -> Option<Folder> {
+    let folder = Folder::new();
     if lacks_python()
         || skip_optional("network namespaces", has_netns())
         || !write_certificates(folder.path(), "IP:10.77.0.1,IP:10.77.0.2,IP:10.77.0.3")

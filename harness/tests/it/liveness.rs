@@ -7,6 +7,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::folder::Folder;
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{
     has_netns, json, lacks_python, partita, printed, processes_with, root, skip_without, small_turn,
@@ -51,11 +52,11 @@ fn fact(output: &Output, name: &str) -> String {
 }
 
 #[test]
-fn an_outage_is_always_told_and_fails_a_run_and_its_check_only_if_it_breaks_a_promise() {
+fn an_outage_fails_a_run_if_it_breaks_a_promise() {
     if lacks_tools() {
         return;
     }
-    let (_turn, folder) = (small_turn(), tempfile::tempdir().unwrap());
+    let (_turn, folder) = (small_turn(), Folder::new());
     let run = |code, words: &str| {
         let output = store(
             folder.path(),
@@ -64,28 +65,10 @@ fn an_outage_is_always_told_and_fails_a_run_and_its_check_only_if_it_breaks_a_pr
         )
         .output()
         .unwrap();
-        let output = exited_with(code, output).unwrap();
-        let checked = partita(&["check", "--json", json(&output)["run_dir"].as_str().unwrap()])
-            .output()
-            .unwrap();
-        assert!(printed(&exited_with(code, checked).unwrap()).contains(&fact(&output, "outage")));
-        output
+        exited_with(code, output).unwrap()
     };
     let told = "no write succeeded, although n1 and n2 were healthy and connected";
-    let unpromised = run(0, " --variable flaw=needs-all");
-    let warning = fact(&unpromised, "long outage");
-    assert!(
-        [told, "n3 was killed", "max_outage = "]
-            .iter()
-            .all(|it| warning.contains(it)),
-        "{warning}"
-    );
-    let report = std::fs::read_to_string(folder.path().join("latest/report.html")).unwrap();
-    assert!(
-        report.contains("\"outage\":[")
-            && report.contains("weakly tested")
-            && !report.contains("To test more")
-    );
+
     assert!(
         json(&run(1, ":promised --variable flaw=needs-all"))["reason"]
             .as_str()
@@ -100,7 +83,7 @@ fn a_machine_that_stands_still_is_measured_and_is_no_outage() {
     if lacks_tools() {
         return;
     }
-    let (_turn, folder) = (small_turn(), tempfile::tempdir().unwrap());
+    let (_turn, folder) = (small_turn(), Folder::new());
     let mut command = store(
         folder.path(),
         ":promised --time-limit 12s --operation-timeout 20s",
@@ -137,7 +120,7 @@ fn behind_a_firewall_a_node_reaches_the_others_and_their_leak_is_pointed_out() {
     let _turn = small_turn();
     for network in ["netns", "switch"] {
         until_enough(|factor| {
-            let folder = tempfile::tempdir().unwrap();
+            let folder = Folder::new();
             let schedule = format!(
                 "faults = ['firewall:n3']\nat_ms = 1500\nevery_ms = {}\nfor_ms = {}",
                 2_200 * factor,

@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use crate::folder::Folder;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{lacks_python, partita, printed, root, small_turn};
 
@@ -12,7 +13,7 @@ fn ends(workload: &str, bug: &str, code: i32, text: &str) {
     if lacks_python() {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let broker = root().join("harness/tests/nodes/toy_broker.py");
     fs::copy(broker, home.path().join("broker.py")).unwrap();
     let (definition, runs) = (home.path().join("toy.toml"), home.path().join("runs"));

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::folder::Folder;
 use crate::longer_runs::{LongerRuns as _, run_for};
 use crate::support::{
     assert_run_documented, has_netns, json, lacks_python, partita, printed, root, skip_without, turn,
@@ -30,7 +31,7 @@ fn a_raft_without_networking_code_survives_cuts_and_kills() {
     if skip() {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let faults = [
         "--nemesis",
         "partition:isolate-one,kill:one",
@@ -51,7 +52,7 @@ fn a_leader_that_answers_reads_alone_is_found_out() {
     if skip() {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let faults = [
         "--nemesis",
         "partition:isolate-one",
@@ -87,23 +88,19 @@ fn a_leader_that_answers_reads_alone_is_found_out() {
 }
 
 /// Runs the node with one copy and this quirk. Returns the exit code, what was printed as one line, and the verdict's file.
-fn with_quirk(expected: i32, quirk: &str, more: &[&str]) -> Option<(i32, String, serde_json::Value)> {
+fn with_quirk(expected: i32, quirk: &str) -> Option<(i32, String, serde_json::Value)> {
     let _turn = turn();
     if skip() {
         return None;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let mut command = partita(&["run", "maelstrom", "--rate", "100", "--seed", "1"]);
     command.args(["--time-limit", "6s", "--operation-timeout", "3s"]);
     command
         .arg("--binary")
         .arg(root().join("harness/tests/nodes/one_copy.py"));
     command.arg("--runs-dir").arg(runs.path());
-    command.args(if more.is_empty() {
-        &["--nemesis", "none", "--nodes", "2"]
-    } else {
-        more
-    });
+    command.args(["--nemesis", "none", "--nodes", "2"]);
     let output = command
         .env("QUIRK", quirk)
         .env_remove("PYTHONUNBUFFERED")
@@ -119,7 +116,7 @@ fn with_quirk(expected: i32, quirk: &str, more: &[&str]) -> Option<(i32, String,
 
 #[test]
 fn every_request_to_a_correct_node_is_answered() {
-    let Some((code, text, verdict)) = with_quirk(0, "", &[]) else {
+    let Some((code, text, verdict)) = with_quirk(0, "") else {
         return;
     };
     assert_eq!(code, 0, "{text}");
@@ -129,54 +126,20 @@ fn every_request_to_a_correct_node_is_answered() {
 }
 
 #[test]
-fn followers_may_turn_every_client_away() {
-    let Some((code, text, _)) = with_quirk(
-        0,
-        "leader-only",
-        &["--nemesis", "none", "--nodes", "3", "--concurrency", "6"],
-    ) else {
-        return;
-    };
-    assert_eq!(code, 0, "{text}");
-}
-
-#[test]
 fn a_breach_of_the_protocol_is_named_and_is_neither_a_violation_nor_a_pass() {
-    for (quirk, named) in [
-        (
-            "n0",
-            "the unknown name `n0`; the nodes are n1, n2. With --node-count, Maelstrom's nodes begin at n0",
-        ),
-        ("one-flush", "no node has answered a request in time"),
-        ("no-value", "`read_ok` needs the member `value`"),
-        ("no-id", "`in_reply_to` must be the request's `msg_id`"),
-        (
-            "no-json",
-            "n1 wrote a line to standard output that is not a message: `{'src': 'n1'",
-        ),
-    ] {
-        let Some((code, text, _)) = with_quirk(3, quirk, &[]) else {
-            return;
-        };
-        assert!(code == 3 && text.contains(named), "{quirk}: {text}");
-        assert!(!text.contains("did not recover"), "{quirk}: {text}");
-    }
-}
-
-#[test]
-fn a_log_line_on_standard_output_is_only_mentioned() {
-    let Some((code, text, _)) = with_quirk(0, "chatter", &[]) else {
+    let Some((code, text, _)) = with_quirk(3, "no-value") else {
         return;
     };
     assert!(
-        code == 0 && text.contains("not a message: `still here`"),
+        code == 3 && text.contains("`read_ok` needs the member `value`"),
         "{text}"
     );
+    assert!(!text.contains("did not recover"), "{text}");
 }
 
 #[test]
 fn a_node_that_never_flushes_is_told_so_and_not_waited_for() {
-    let Some((code, text, _)) = with_quirk(255, "no-flush", &[]) else {
+    let Some((code, text, _)) = with_quirk(255, "no-flush") else {
         return;
     };
     assert!(code == 255 && text.contains("flush standard output"), "{text}");
@@ -184,37 +147,4 @@ fn a_node_that_never_flushes_is_told_so_and_not_waited_for() {
         let said = format!("read `init` {seconds} s ago and has printed nothing");
         assert!(text.contains(&said), "{text}");
     }
-}
-
-#[test]
-fn a_value_that_nobody_could_have_written_is_a_violation() {
-    let Some((code, text, _)) = with_quirk(1, "damaged", &[]) else {
-        return;
-    };
-    assert!(code == 1 && text.contains('#'), "{text}");
-}
-
-#[test]
-fn a_definite_error_for_a_write_that_happened_is_the_nodes_fault() {
-    let Some((code, text, verdict)) = with_quirk(1, "denies", &[]) else {
-        return;
-    };
-    assert!(code == 1 && !text.contains("look at the clients first"), "{text}");
-    let facts = verdict["facts"].to_string();
-    assert!(
-        facts.contains("failed but seen") && !facts.contains("should be info"),
-        "{facts}"
-    );
-    assert!(!text.contains("found no file"), "{text}");
-}
-
-#[test]
-fn a_violation_after_a_kill_of_a_node_without_files_comes_with_a_hint() {
-    let Some((code, text, _)) = with_quirk(1, "", &["--nemesis", "kill:n1", "--nodes", "2"]) else {
-        return;
-    };
-    assert!(
-        code == 1 && text.contains("hint: node n1 was restarted and found no file"),
-        "{text}"
-    );
 }

@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
+use crate::folder::Folder;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{assert_run_documented, json, lacks_python, partita, printed, root, turn};
 
@@ -20,7 +21,7 @@ fn test(expected: i32, home: &Path, node: &str, flags: &str) -> Output {
 
 #[test]
 fn flags_become_options_of_run() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     fs::write(home.path().join("names"), "a\n\nb\n").unwrap();
     for (flags, expected) in [
         (
@@ -110,7 +111,7 @@ fn a_link_named_maelstrom_fills_the_store() {
     if lacks_python() {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let link = home.path().join("maelstrom");
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_partita"), &link).unwrap();
     let output = Command::new(link)
@@ -167,7 +168,7 @@ fn a_threshold_that_is_missed_fails_the_run_and_its_replay() {
     if lacks_python() {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let flags = "-w broadcast --node-count 2 --time-limit 1 --rate 30 --seed 1 --json --max-msgs-per-op 0 --test-count 3";
     let output = test(1, home.path(), &example("broadcast.py"), flags);
     let told = json(&output);
@@ -196,7 +197,7 @@ fn exit_codes_are_maelstroms() {
     if lacks_python() {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let (raft, echo) = (example("raft.py"), example("echo.py"));
     for (node, flags, code, closing) in [
         (

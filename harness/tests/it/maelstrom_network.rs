@@ -5,6 +5,7 @@ use std::process::Output;
 
 use serde_json::Value;
 
+use crate::folder::Folder;
 use crate::longer_runs::run_for;
 use crate::support::{json, lacks_python, printed, root, turn};
 
@@ -35,7 +36,7 @@ fn missing(seen: &Value) -> u64 {
 
 #[test]
 fn a_burst_to_nodes_that_are_still_starting_arrives_once_and_not_early() {
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let options = "--node-names n0,db-1,z --node-arg burst --node-arg 2000 --latency 300ms --nemesis none --time-limit 1s";
     let Some(output) = numbered(0, runs.path(), options) else {
         return;
@@ -52,7 +53,7 @@ fn a_burst_to_nodes_that_are_still_starting_arrives_once_and_not_early() {
 
 #[test]
 fn without_namespaces_a_partition_loses_messages_on_its_links_and_no_others() {
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let options = "--nodes 3 --node-arg steady --network proxy --nemesis partition:n1>n2 --nemesis-interval 1s \
                    --time-limit 4s --rate 60";
     let Some(output) = numbered(0, runs.path(), options) else {
@@ -74,7 +75,7 @@ fn without_namespaces_a_partition_loses_messages_on_its_links_and_no_others() {
 #[test]
 #[ignore = "second tier: starts 40 Python programs"]
 fn forty_nodes_are_partitioned_in_every_shape() {
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let shapes = [
         "halves",
         "isolate-one",
@@ -98,7 +99,7 @@ fn forty_nodes_are_partitioned_in_every_shape() {
 #[test]
 #[ignore = "second tier: takes 256 MiB of memory"]
 fn a_run_in_which_the_relay_gives_up_has_no_verdict() {
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let options = "--nodes 1 --node-arg endless --nemesis none --time-limit 1s";
     let Some(output) = numbered(255, runs.path(), options) else {
         return;

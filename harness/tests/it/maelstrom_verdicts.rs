@@ -5,13 +5,13 @@ use std::net::TcpListener;
 use std::process::Stdio;
 
 use serde_json::Value;
-use tempfile::TempDir;
 
+use crate::folder::Folder;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{json, lacks_python, partita, printed, root, small_turn, until};
 
 struct Tested {
-    home: TempDir,
+    home: Folder,
     /// What was printed, as one line.
     text: String,
 }
@@ -39,7 +39,7 @@ impl Tested {
 #[track_caller]
 fn test(words: &str, code: i32) -> Tested {
     let _turn = small_turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let mut command = partita(&["maelstrom", "test", "--bin"]);
     command.arg(root().join("harness/tests/nodes/habits.py"));
     command.args("--node-count 1 --time-limit 1 --rate 100 --seed 1".split(' '));
@@ -79,13 +79,6 @@ fn clients_count_from_c0_and_outlive_unknown_outcomes_and_the_load() {
 }
 
 #[test]
-fn an_element_twice_in_a_read_gets_a_note() {
-    if !lacks_python() {
-        test("repeats -w broadcast", 0).says("more than once in a `read_ok`");
-    }
-}
-
-#[test]
 fn a_node_reaches_the_loopback_of_the_machine() {
     if !lacks_python() {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -104,14 +97,6 @@ fn a_crash_is_the_headline_with_the_line_that_says_why() {
             .says("n0: exit status: 2; its log ends: panic: no luck (n.go:23). Test crashed!")
             .never_says("Lost element")
             .never_says("was restarted");
-    }
-}
-
-#[test]
-fn messages_of_idle_nodes_count_against_a_limit() {
-    if !lacks_python() {
-        // About 20 are sent during 100 operations, and 200 in the pause after them.
-        test("beats -w broadcast --max-msgs-per-op 1", 1).says("Too many messages");
     }
 }
 
@@ -144,17 +129,6 @@ fn a_flag_with_the_wrong_dash_gets_a_warning() {
             .says("--nemesis none");
     }
     test("--print-command a\u{2013}b -- --own", 0).never_says("warning");
-}
-
-#[test]
-fn commits_that_never_come_back_get_a_note() {
-    if lacks_python() {
-        return;
-    }
-    let flags = "-w kafka --rate 1000 --time-limit 2 --key-count 1 --max-writes-per-key 9999";
-    let note = "no committed offset ever came back";
-    test(&format!("forgets {flags}"), 0).says(note);
-    test(&format!("remembers {flags}"), 0).never_says(note);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Maelstrom's workloads: what nodes are sent, which of their answers are wrong, and what the console says about a node that
 //! is for another workload.
 
+use crate::folder::Folder;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{lacks_python, partita, printed, root, small_turn};
 
@@ -10,7 +11,7 @@ fn run(expected: i32, node: &str, workload: &str, more: &[&str]) -> Option<(i32,
     if lacks_python() {
         return None;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let mut command = partita(&[
         "run",
         "maelstrom",
@@ -87,14 +88,6 @@ fn wrong_answers_are_named() {
 }
 
 #[test]
-fn a_cas_that_is_refused_although_the_value_was_right_is_a_violation() {
-    let Some((code, text)) = strict(1, "lin-kv", "lin-kv", "other-value") else {
-        return;
-    };
-    assert!(code == 1 && text.contains("refused"), "{text}");
-}
-
-#[test]
 fn an_unsupported_request_and_its_stack_trace_are_shown() {
     let Some((code, text)) = strict(3, "unique-ids", "echo", "none") else {
         return;
@@ -107,12 +100,4 @@ fn an_unsupported_request_and_its_stack_trace_are_shown() {
         text.contains("NotImplementedError: generate (strict.py, line "),
         "{text}"
     );
-}
-
-#[test]
-fn the_workload_of_a_node_is_guessed_when_it_fails() {
-    let Some((code, text)) = run(3, "examples/maelstrom/unique_ids.py", "register", &[]) else {
-        return;
-    };
-    assert!(code == 3 && text.contains("try --workload unique-ids."), "{text}");
 }

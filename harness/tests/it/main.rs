@@ -32,6 +32,7 @@ mod every_table;
 mod facts;
 mod failpoints;
 mod fault_pacing;
+mod folder;
 mod foreign_histories;
 #[path = "../../src/text/documented_formats.rs"]
 mod formats;
@@ -88,6 +89,7 @@ mod simulate;
 mod sql;
 mod sql_logins;
 mod storage_engines;
+mod stored_runs;
 mod support;
 mod traces;
 mod transactions;

@@ -3,6 +3,7 @@
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 
+use crate::folder::Folder;
 use crate::longer_runs::run_for;
 use crate::support::{has_netns, json, printed, skip_optional, skip_without, turn};
 
@@ -18,7 +19,7 @@ fn one_server_is_strict_serializable_though_it_is_killed() {
     if !can_be_tested() {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     // Without a binary log, others can read a transaction before it is written, and a kill undoes it.
     let server = runs.path().join("with-binlog");
     let script = "#!/bin/sh\nexec /usr/sbin/mariadbd \"$@\" --log-bin=binlog --sync-binlog=1\n";
@@ -53,7 +54,7 @@ fn galera_loses_money_unless_transactions_are_isolated() {
     if !can_be_tested() || skip_optional("network namespaces", has_netns()) {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     for (isolation, code) in [("repeatable-read", 1), ("snapshot-isolation", 0)] {
         let arguments = [
             "galera",

@@ -6,16 +6,17 @@ use std::process::Output;
 use serde_json::Value;
 
 use crate::disks::disks_can_fail;
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{json, lacks_python, partita, printed, root, skip_optional, turn};
 
 /// A folder with the store's definition, if this machine can run it.
-fn home() -> Option<tempfile::TempDir> {
+fn home() -> Option<Folder> {
     if skip_optional("root and /dev/fuse", disks_can_fail()) || lacks_python() {
         return None;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     std::fs::copy(
         root().join("harness/tests/nodes/narrow_windows.py"),
         home.path().join("store.py"),

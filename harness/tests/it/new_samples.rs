@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 use crate::disks::disks_can_fail;
+use crate::folder::Folder;
 use crate::longer_runs::run_for;
 use crate::support::{has_python, json, lacks_python, partita, printed, skip_optional, skip_without, turn};
 
@@ -33,7 +34,7 @@ fn cure(folder: &Path) {
 /// The sample in this language is invalid as it is written, and valid when it is cured.
 fn check(language: &str, rate: &str) {
     let _turn = turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let written = partita(&["new", "mykv", "--language", language])
         .current_dir(&home)
         .output()
@@ -108,7 +109,7 @@ fn the_embedded_sample_survives_strict_power_cuts_unless_it_is_unsynced() {
     if lacks_python() || skip_optional("root and /dev/fuse", disks_can_fail()) {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let mut new = partita(&["new", "mine", "--from", "embedded"]);
     let written = printed(&new.current_dir(&home).output().unwrap());
     assert!(
@@ -137,7 +138,7 @@ fn the_embedded_sample_survives_strict_power_cuts_unless_it_is_unsynced() {
 
 #[test]
 fn nothing_is_overwritten_and_a_name_that_cannot_be_used_is_reported() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let new = |name: &str| partita(&["new", name]).current_dir(&home).output().unwrap();
     let own = home.path().join("mykv/server.py");
     fs::create_dir(home.path().join("mykv")).unwrap();

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::{Output, Stdio};
 
+use crate::folder::Folder;
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{json, partita, printed, processes_with, run, turn, until};
 
@@ -38,7 +39,7 @@ fn read(directory: &Path, name: &str) -> String {
 
 #[test]
 fn a_green_night_has_its_canary_caught_and_its_pages_written() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let file = simulations(home.path(), "\"raft\", \"zab\"", CAUGHT);
     let night = home.path().join("night");
     let output = matrix(&[&file], &night);
@@ -56,7 +57,7 @@ fn a_green_night_has_its_canary_caught_and_its_pages_written() {
 
 #[test]
 fn a_canary_that_passes_makes_the_night_red() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let file = simulations(home.path(), "\"raft\"", PASSES);
     let night = home.path().join("night");
     let output = matrix(&[&file], &night);
@@ -71,7 +72,7 @@ fn a_canary_that_passes_makes_the_night_red() {
 
 #[test]
 fn a_night_without_work_is_red() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let file = simulations(home.path(), "\"raft\"", CAUGHT);
     let nothing = matrix(&[&file, "--time-budget", "0s"], &home.path().join("a"));
     assert_eq!(nothing.status.code(), Some(3), "{}", printed(&nothing));
@@ -97,7 +98,7 @@ fn a_killed_night_ends_its_run_and_can_be_resumed() {
 }
 
 fn kill_and_resume_night(factor: u32) -> Result<(), TooLittle> {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let file = simulations(home.path(), "\"raft\"", CAUGHT);
     let runs = format!(
         "\n[[runs]]\ntargets = [\"raft\"]\nworkloads = [\"register\"]\nfaults = [\"kill:one\"]\nseeds = 2\n\
@@ -182,7 +183,7 @@ fn a_run_is_replayed_from_its_plan() {
 }
 
 fn run_and_replay(factor: u32) -> Result<(), TooLittle> {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let asked = [
         "--nodes",
         "3",

@@ -6,6 +6,7 @@ use std::process::Stdio;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::longer_runs::{TooLittle, exited_with, run_for, until_enough};
 use crate::support::{assert_run_documented, json, partita, printed, processes_with, run, turn, until_fault};
@@ -18,7 +19,7 @@ const ENDED_BY_MS: u64 = 100_000;
 fn a_run_ends_at_its_first_violation_if_it_is_told_to() {
     let _turn = turn();
     until_enough(|seed| {
-        let runs = tempfile::tempdir().unwrap();
+        let runs = Folder::new();
         let seed = seed.to_string();
         let arguments = [
             "--defect",
@@ -81,7 +82,7 @@ fn a_run_ends_at_its_first_violation_if_it_is_told_to() {
 #[test]
 fn a_run_without_a_violation_is_not_ended() {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let arguments = [
         "--nodes",
         "3",
@@ -117,7 +118,7 @@ fn a_run_without_a_violation_is_not_ended() {
 #[test]
 fn a_run_that_is_to_stop_does_not_wait_for_a_node_that_has_ended() {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let arguments = "run --json --nodes 3 --rate 50 --nemesis partition --time-limit 8s --on-violation stop --seed 1 --runs-dir";
     let mut command = partita(&arguments.split(' ').collect::<Vec<_>>());
     let child = command.arg(runs.path()).stdout(Stdio::piped()).spawn().unwrap();

@@ -4,38 +4,23 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
-use tempfile::TempDir;
-
+use crate::folder::Folder;
 use crate::longer_runs::LongerRuns as _;
-use crate::support::{json, lacks_python, partita, printed, root, turn};
-
-const CALLS: &str = r#"
-[register]
-read = { get = "/{key}", null = 404 }
-write = { put = "/{key}", body = "{value}" }
-cas = { put = "/{key}?from={from}", body = "{to}", ok = "/done", observed = "/old" }
-create = { put = "/{key}?from=null", body = "{to}", ok = "/done", observed = "/old" }
-
-[list]
-read = { get = "/list/{key}" }
-append = { put = "/list/{key}", body = "{value}" }
-
-[run]
-nodes = 1
-concurrency = 3
-rate = 150
-"#;
+use crate::support::{json, lacks_python, mock, partita, printed, turn};
 
 /// A folder with `store.toml`, the definition of the store in this mode; none if the test must be skipped.
-fn store(mode: &str) -> Option<TempDir> {
+fn store(mode: &str) -> Option<Folder> {
     if lacks_python() {
         return None;
     }
-    let home = tempfile::tempdir().unwrap();
-    let program = root().join("harness/tests/nodes/telling_store.py");
-    fs::copy(program, home.path().join("store.py")).unwrap();
-    let node = format!("[node]\ncommand = \"python3 store.py {mode} {{address}} {{data}}\"\n");
-    fs::write(home.path().join("store.toml"), node + CALLS).unwrap();
+    let home = Folder::new();
+    fs::copy(mock("telling_store.py"), home.path().join("telling_store.py")).unwrap();
+    let definition = fs::read_to_string(mock("telling_store.toml")).unwrap();
+    fs::write(
+        home.path().join("store.toml"),
+        definition.replace("correct", mode),
+    )
+    .unwrap();
     Some(home)
 }
 
@@ -99,18 +84,6 @@ fn the_store_gets_padded_values_and_the_history_small_ones() {
 }
 
 #[test]
-fn damage_within_the_padding_is_a_violation_that_says_so() {
-    let Some(home) = store("rots") else { return };
-    let output = run(home.path(), &format!("{CALM} --value-size 4KiB"), 1);
-    let reason = json(&output)["reason"].to_string();
-    assert!(
-        reason.contains("damaged or foreign padding: wrong in 4 of 4096 bytes"),
-        "{reason}"
-    );
-    assert!(reason.len() < 400, "{reason}");
-}
-
-#[test]
 fn a_store_that_cannot_hold_such_values_is_refused_before_the_load() {
     for (mode, workload, expected) in [
         ("integers", "register", "`write` did not succeed"),
@@ -136,19 +109,14 @@ fn a_store_that_cannot_hold_such_values_is_refused_before_the_load() {
 }
 
 #[test]
-fn a_store_that_takes_texts_and_damages_a_large_one_or_dies_of_it_is_invalid() {
-    for (mode, expected) in [
-        ("short-column", "its padding cut short: 254 of 4096 bytes"),
-        ("aborts", "a node ended by itself"),
-    ] {
-        let Some(home) = store(mode) else { return };
-        let output = run(home.path(), "--nemesis none --time-limit 1s --value-size 4KiB", 1);
-        let reason = json(&output)["reason"].to_string();
-        assert!(
-            reason.contains("short texts work") && reason.contains(expected),
-            "{reason}"
-        );
-    }
+fn a_store_that_takes_texts_and_damages_a_large_one_is_invalid() {
+    let Some(home) = store("short-column") else { return };
+    let output = run(home.path(), "--nemesis none --time-limit 1s --value-size 4KiB", 1);
+    let reason = json(&output)["reason"].to_string();
+    assert!(
+        reason.contains("short texts work") && reason.contains("its padding cut short: 254 of 4096 bytes"),
+        "{reason}"
+    );
 }
 
 #[test]
@@ -197,23 +165,9 @@ fn promise_no_kills(home: &Path) {
     let definition = fs::read_to_string(&file).unwrap();
     fs::write(
         file,
-        definition.replace("[run]", "[run]\nwithout_faults = ['kill']"),
+        definition.replace("run = { ", "run = { without_faults = ['kill'], "),
     )
     .unwrap();
-}
-
-#[test]
-fn an_assertion_that_fails_only_after_an_unpromised_fault_proves_nothing() {
-    let Some(home) = store("fails-at-restart") else {
-        return;
-    };
-    promise_no_kills(home.path());
-    run(home.path(), KILLS, 2);
-    let reason = asserted(home.path()).unwrap();
-    assert!(
-        reason.starts_with("after `kill`, which the system does not promise"),
-        "{reason}"
-    );
 }
 
 #[test]

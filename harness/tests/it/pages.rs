@@ -8,6 +8,7 @@ use std::sync::LazyLock;
 use base64::Engine as _;
 use serde_json::Value;
 
+use crate::folder::Folder;
 use crate::support::{has_netns, json, partita, printed, root, skip_without, turn};
 
 /// Uses a page in a browser, wide and narrow, light and dark, and has axe audit it.
@@ -122,7 +123,7 @@ fn pages_agree_with_their_runs_and_name_the_messages_of_an_election() {
     if skip_without("etcd and namespaces", which::which("etcd").is_ok() && has_netns()) {
         return;
     }
-    let (_turn, home) = (turn(), tempfile::tempdir().unwrap());
+    let (_turn, home) = (turn(), Folder::new());
     fs::write(
         home.path().join("cut.toml"),
         "[[schedule]]\nfaults = ['partition:isolate-leader']\nat_ms = 500\nfor_ms = 4000",
@@ -160,7 +161,7 @@ fn pages_agree_with_their_runs_and_name_the_messages_of_an_election() {
 
 #[test]
 fn the_page_of_transactions_works() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let event = |kind, value| {
         format!(
             r#"{{"time":1000000000,"process":0,"type":"{kind}","f":"txn","value":[["append","x",1],["r","x",{value}]]}}"#

@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::process::Output;
 
+use crate::folder::Folder;
 use crate::support::{json, partita, printed, turn};
 
 const RUST: &str = r#"printf "thread 'log' panicked at src/log.rs:7:5:\nno entry 12\n" >&2"#;
@@ -37,7 +38,7 @@ fn assert_convicted(home: &Path, output: &Output, run: &serde_json::Value) -> St
 fn a_crash_at_the_start_is_a_finding_only_if_another_run_starts() {
     let _turn = turn();
     let hunt = "hunt raft --nemesis pause --time-limit 1s --jobs 1 --time-budget 1h";
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let once = format!("mkdir \"$home/first\" 2>/dev/null && {RUST} && exit 101");
     let output = with_server(home.path(), &once, hunt);
     let told = json(&output);
@@ -51,7 +52,7 @@ fn a_crash_at_the_start_is_a_finding_only_if_another_run_starts() {
         "n1 crashed at the start, although other runs have started: thread 'log' panicked at src/log.rs:7:5: no entry 12"
     );
 
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let output = with_server(home.path(), &format!("{RUST}; exit 101"), hunt);
     assert_eq!(output.status.code(), Some(255), "{}", printed(&output));
 }
@@ -68,7 +69,7 @@ fn a_panic_counts_in_a_node_that_goes_on_or_is_being_stopped() {
         ),
         (&at_stop, "stop", "panic: closed twice (main.go:23)"),
     ] {
-        let home = tempfile::tempdir().unwrap();
+        let home = Folder::new();
         let schedule = format!("[[schedule]]\nfaults = ['{nemesis}']\nat_ms = 0\nfor_ms = 100\n");
         std::fs::write(home.path().join("faults.toml"), schedule).unwrap();
         let faults = if nemesis == "none" {

@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 
+use crate::folder::Folder;
 use crate::support::{self, partita};
 
 /// The anomalies of these operations, each as `BEGIN END OUTCOME F ARGUMENT RESULT` in seconds, and of a `TIME kill`.
@@ -21,7 +22,7 @@ fn anomalies(model: &str, steps: &str) -> Vec<Value> {
         }
     }
     events.sort_by_key(|it| it["time"].as_u64());
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let file = home.path().join("history.jsonl");
     std::fs::write(
         &file,

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::folder::Folder;
 use crate::longer_runs::{LongerRuns as _, run_for};
 use crate::support::{free_port, has_netns, json, partita, printed, skip_optional, skip_without, turn};
 
@@ -41,7 +42,7 @@ fn serializable_transactions_survive_kills() {
     if !can_be_tested() {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let output = transactions(0, runs.path(), &["--nemesis", "kill"]);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     let told = json(&output);
@@ -57,7 +58,7 @@ fn repeatable_read_allows_write_skew_and_nothing_else() {
     if !can_be_tested() {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let common = ["--isolation", "repeatable-read", "--nemesis", "none"];
     let output = transactions(1, runs.path(), &common);
     assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
@@ -83,13 +84,13 @@ fn repeatable_read_allows_write_skew_and_nothing_else() {
 struct Server {
     port: u16,
     process: Child,
-    _folder: tempfile::TempDir,
+    _folder: Folder,
 }
 
 impl Server {
     /// Its superuser is `somebody`, who runs these statements first.
     fn start(programs: &Path, authentication: &str, statements: &str) -> Server {
-        let folder = tempfile::tempdir().unwrap();
+        let folder = Folder::new();
         let port = free_port();
         std::fs::write(folder.path().join("statements"), statements).unwrap();
         let script = format!(
@@ -150,7 +151,7 @@ fn a_server_that_already_runs_is_tested_as_the_environment_says() {
         return;
     }
     let mut server = Server::start(&programs().unwrap(), "trust", "");
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     // What the first run wrote does not disturb the second.
     for _ in 0..2 {
         let mut command = partita(&[
@@ -220,7 +221,7 @@ fn an_ordinary_role_with_a_password_is_enough_though_logins_are_slow() {
     }
     let role = "CREATE ROLE plain LOGIN PASSWORD 'secret';\nGRANT CREATE ON SCHEMA public TO plain;\n";
     let server = Server::start(&programs().unwrap(), "scram-sha-256", role);
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let attach = format!("n1=127.0.0.1:{}", with_slow_logins(server.port));
     let options = "run postgres --concurrency 3 --time-limit 6s --json --attach";
     let output = partita(&options.split(' ').collect::<Vec<_>>())
@@ -254,7 +255,7 @@ fn clients_begin_once_patroni_has_chosen_the_synchronous_replica() {
     if patroni().is_none() {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let options = "run patroni-synchronous --nodes 2 --nemesis none --time-limit 1s --json --runs-dir";
     let mut command = partita(&options.split(' ').collect::<Vec<_>>());
     let output = command.arg(runs.path()).env("TZ", "UTC").output().unwrap();
@@ -289,7 +290,7 @@ fn until_failover(version: &str) -> u32 {
 fn patroni_loses_commits_that_an_isolated_primary_acknowledged() {
     let _turn = turn();
     let Some(version) = patroni() else { return };
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let schedule = runs.path().join("schedule.toml");
     let seconds = until_failover(&version);
     let isolated =

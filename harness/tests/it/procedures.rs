@@ -7,6 +7,7 @@ use std::process::{Child, Command, Output, Stdio};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::folder::Folder;
 use crate::longer_runs::{exited_with, until_enough};
 use crate::support::{free_port, json, partita, printed, root, turn, until, until_fault};
 
@@ -35,7 +36,7 @@ change = { backup = "sh backup.sh {data}/log {shared}/backup", restore = "cp {sh
 
 /// Restores the store from what this script makes of its log, `$1`. Also returns what `check` says of that run.
 fn restored(backup: &str, definition: &str, code: i32) -> [String; 2] {
-    let (_turn, home) = (turn(), tempfile::tempdir().unwrap());
+    let (_turn, home) = (turn(), Folder::new());
     // `grown N` waits for so many more writes, however slow the machine is.
     let grown = "log=$1; grown() { n=$(($(wc -l <$log) + $1)); while [ $(wc -l <$log) -lt $n ]; do sleep 0.05; done; }";
     for (name, text) in [
@@ -125,7 +126,7 @@ impl Drop for Server {
 
 #[test]
 fn a_signal_skips_the_restore_of_which_an_attached_run_has_warned() {
-    let (_turn, home, port) = (turn(), tempfile::tempdir().unwrap(), free_port());
+    let (_turn, home, port) = (turn(), Folder::new(), free_port());
     let (log, runs) = (home.path().join("log"), home.path().join("runs"));
     let calls = DEFINITION.lines().find(|it| it.starts_with("list")).unwrap();
     let definition = format!(
@@ -179,7 +180,7 @@ fn a_signal_skips_the_restore_of_which_an_attached_run_has_warned() {
 
 #[test]
 fn a_definition_loses_a_disk_and_rolls_an_upgrade_back() {
-    let (_turn, home) = (turn(), tempfile::tempdir().unwrap());
+    let (_turn, home) = (turn(), Folder::new());
     let definition = DEFINITION
         .replace("{data}/log\"\nlist", "{shared}/log {data}/id\"\nlist")
         .replace(
@@ -221,7 +222,7 @@ fn a_definition_loses_a_disk_and_rolls_an_upgrade_back() {
 }
 
 fn passed(target: &str, fault: &str) -> Output {
-    let (_turn, home) = (turn(), tempfile::tempdir().unwrap());
+    let (_turn, home) = (turn(), Folder::new());
     fs::write(
         home.path().join("s.toml"),
         format!("[[schedule]]\nfaults = ['{fault}']\nat_ms = 2000\nfor_ms = 1000"),

@@ -7,19 +7,16 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use serde_json::Value;
-use tempfile::TempDir;
 
+use crate::folder::Folder;
 use crate::support::{json, partita, printed, root, skip_optional, skip_without, turn};
 
-struct Server(TempDir);
+struct Server(Folder);
 
 impl Server {
     /// `None` if this machine can't build it with these flags, or can't trace it.
     fn built(flags: &[&str]) -> Option<Server> {
-        let (home, stores) = (
-            tempfile::tempdir().unwrap(),
-            root().join("harness/planted/stores"),
-        );
+        let (home, stores) = (Folder::new(), root().join("harness/planted/stores"));
         let built = Command::new("cc")
             .args(["-O2", "-pthread", "-o", "threads"])
             .args(flags)

@@ -10,6 +10,7 @@ use std::process::{Command, Output};
 use serde_json::Value;
 
 use crate::doc_commands::Page;
+use crate::folder::Folder;
 use crate::longer_runs::{LongerRuns, TooLittle, exited_with, took_effect, until_enough};
 use crate::support::{has_netns, json, partita, printed, root, skip_optional, skip_without, turn};
 
@@ -90,7 +91,7 @@ fn the_commands_find_a_bug_and_pass_once_it_is_suppressed() {
     let [copy, install, check, run, first_hunt, last_hunt] = guide.commands.as_slice() else {
         panic!("the guide has other commands: {:?}", guide.commands);
     };
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Folder::new();
     let home = folder.path();
     symlink(root().join("harness"), home.join("harness")).unwrap();
     assert!(shell(home, copy).status.success());
@@ -169,7 +170,7 @@ fn consensus_tables(definition: &str) -> Vec<&str> {
 #[test]
 fn a_new_definition_has_the_tables_of_the_guide_once_they_are_uncommented() {
     for language in ["python", "go", "node", "rust", "shell"] {
-        let home = tempfile::tempdir().unwrap();
+        let home = Folder::new();
         let succeeds = |words: &[&str]| {
             let output = partita(words).current_dir(&home).output().unwrap();
             assert!(output.status.success(), "{language}: {}", printed(&output));

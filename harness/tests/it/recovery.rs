@@ -1,5 +1,8 @@
 //! After all faults are healed, a store must do again what it did before. In each run, n2 is restarted once.
+//!
+//! The other ways not to recover are [stored runs](crate::stored_runs).
 
+use crate::folder::Folder;
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{is_plain_pass, json, lacks_python, root, run, turn};
 
@@ -12,11 +15,6 @@ enqueue = { post = "/enqueue/{key}", body = "{value}" }
 dequeue = { post = "/dequeue/{key}" }
 [client]
 fail = 503
-"#;
-const PROGRAM: &str = r#"
-[client]
-command = "python3 failing_store.py client"
-functions = { register = ["read", "write"], list = ["append", "read"] }
 "#;
 const STATUS: &str = "[status]\nget = '/position/'\nposition = '/position'\nleads = '/leads'";
 const CHECKSUM: &str = "[checksum]\nget = '/position/'\nposition = '/position'\nsum = '/position'";
@@ -40,7 +38,7 @@ fn attempt(
     verdict: &str,
     phrases: &[&str],
 ) -> Result<(), TooLittle> {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Folder::new();
     let save = |name: &str, text: &str| {
         let path = folder.path().join(name);
         std::fs::write(&path, text).unwrap();
@@ -103,40 +101,6 @@ fn a_node_that_turns_read_only_is_found_though_its_clients_move_to_others() {
 }
 
 #[test]
-#[ignore = "second tier: the first has this rule on stored data"]
-fn keys_that_turn_read_only_are_found_though_every_node_serves_others() {
-    let story = ["served no `write` of key r", CAUSE, "the shard is read-only"];
-    // No write may time out before the fault.
-    let options = ["--workload", "plain-register", "--operation-timeout", "10s"];
-    expect("lost-shard", &[CALLS], &options, "invalid", &story);
-}
-
-#[test]
-#[ignore = "second tier: the first has this rule on stored data"]
-fn a_queue_that_only_runs_empty_has_not_recovered() {
-    let story = ["n2 has served no `enqueue` since ", CAUSE, "read-only"];
-    expect(
-        "read-only",
-        &[CALLS, STATUS],
-        &["--workload", "queue"],
-        "invalid",
-        &story,
-    );
-}
-
-#[test]
-fn a_node_that_hangs_is_named_though_its_client_names_none() {
-    let options = ["--workload", "list-append", "--consistency", "eventual"];
-    expect(
-        "hangs",
-        &[PROGRAM],
-        &options,
-        "invalid",
-        &["n2 has served no `", CAUSE],
-    );
-}
-
-#[test]
 fn a_replica_must_catch_up_by_its_status() {
     expect(
         "lags",
@@ -144,41 +108,6 @@ fn a_replica_must_catch_up_by_its_status() {
         &[],
         "invalid",
         &["n2 has not caught up since ", CAUSE, "it is at position"],
-    );
-}
-
-#[test]
-fn a_replica_must_catch_up_by_its_checksum() {
-    expect(
-        "lags",
-        &[CALLS, CHECKSUM],
-        &[],
-        "invalid",
-        &["n2 has not caught up since ", CAUSE, "it is at position"],
-    );
-}
-
-#[test]
-#[ignore = "second tier: the first has this rule on stored data"]
-fn a_replica_that_no_longer_gives_a_checksum_is_lost() {
-    expect(
-        "no-position",
-        &[CALLS, CHECKSUM],
-        &[],
-        "invalid",
-        &["n2 has not caught up", CAUSE, "500"],
-    );
-}
-
-#[test]
-#[ignore = "second tier: the first has this rule on stored data"]
-fn a_former_leader_may_refuse_like_any_follower() {
-    expect(
-        "new-leader",
-        &[PROGRAM],
-        &["--workload", "plain-register"],
-        "valid",
-        &["the clients of n1 were served"],
     );
 }
 

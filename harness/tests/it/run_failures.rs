@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 
+use crate::folder::Folder;
 use crate::longer_runs::{LongerRuns as _, run_for};
 use crate::support::{
     has_netns, json, lacks_python, partita, printed, processes_with, run, skip_without, turn, until_fault,
@@ -14,7 +15,7 @@ use crate::support::{
 
 #[test]
 fn unknown_names_are_answered_with_the_valid_ones() {
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     for (arguments, expected) in [
         (&["raaft"][..], "unknown target `raaft`; did you mean `raft`?"),
         (
@@ -81,7 +82,7 @@ fn a_node_that_waits_to_join_says_what_it_lacks() {
         assert!(printed(&output).contains(expected), "{}", printed(&output));
     }
     // One that has a log does not wait.
-    let data = tempfile::tempdir().unwrap();
+    let data = Folder::new();
     std::fs::create_dir_all(data.path().join("member/wal")).unwrap();
     std::fs::write(data.path().join("member/wal/0.wal"), "").unwrap();
     let data = data.path().to_str().unwrap();
@@ -104,7 +105,7 @@ fn a_node_that_waits_to_join_says_what_it_lacks() {
 #[test]
 fn a_target_that_does_not_start_is_reported_with_its_log() {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let program = runs.path().join("broken");
     std::fs::write(&program, "#!/bin/sh\necho 'the reason is here' >&2\nexit 7\n").unwrap();
     std::fs::set_permissions(&program, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
@@ -137,7 +138,7 @@ fn a_full_disk_is_never_a_pass() {
     if skip_without("a mount namespace (unshare, from util-linux)", able) {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     // The history lies on the small file system; what the nodes store lies there too, and both run out.
     let script = r#"mount -t tmpfs -o size=600k none "$0" && exec "$1" run --json --runs-dir "$0" --nodes 1 --nemesis none --time-limit 20s --seed 1"#;
     let output = unshare()
@@ -161,7 +162,7 @@ fn script(folder: &Path, name: &str, text: &str) -> String {
 
 #[test]
 fn programs_that_cannot_be_run_are_refused_before_anything_starts() {
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     for (target, option, program, expected) in [
         (
             "raft",
@@ -211,7 +212,7 @@ fn programs_that_cannot_be_run_are_refused_before_anything_starts() {
 #[test]
 fn a_plan_with_a_fault_after_its_end_is_neither_run_nor_replayed() {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let arguments = [
         "--nodes",
         "1",
@@ -252,7 +253,7 @@ fn a_plan_with_a_fault_after_its_end_is_neither_run_nor_replayed() {
 #[test]
 fn a_release_that_ends_after_an_upgrade_is_distinguished_from_the_one_before() {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let other = script(
         runs.path(),
         "other",
@@ -316,7 +317,7 @@ fn signal_group(child: &Child, signal: Signal) {
 #[test]
 fn an_interrupted_run_heals_checks_and_reports() {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let child = start(runs.path(), &["--nemesis", "pause:one", "--seed", "5"]);
     until_fault(runs.path(), r#""phase":"injected""#);
     signal_group(&child, Signal::SIGTERM);
@@ -336,7 +337,7 @@ fn an_interrupted_run_heals_checks_and_reports() {
 #[test]
 fn a_run_that_is_interrupted_while_its_nodes_start_leaves_none() {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let directory = runs.path().display().to_string();
     let slow = script(runs.path(), "slow", "#!/bin/sh\nsleep 1000\n");
     let child = start(runs.path(), &["--binary", &slow]);
@@ -367,7 +368,7 @@ fn a_run_that_is_interrupted_while_its_nodes_start_leaves_none() {
 
 fn nothing_outlives_a_killed_controller(network: &str) {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let directory = runs.path().display().to_string();
     let mut child = start(
         runs.path(),
@@ -465,7 +466,7 @@ fn a_cluster_that_answers_nothing_in_the_end_has_not_recovered() {
     if lacks_python() {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let program = runs.path().join("deaf");
     std::fs::write(&program, format!("#!/usr/bin/env python3{DEAF}")).unwrap();
     std::fs::set_permissions(&program, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
@@ -499,7 +500,7 @@ fn a_cluster_that_answers_nothing_in_the_end_has_not_recovered() {
 #[test]
 fn a_relative_binary_is_found_from_where_it_was_given() {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_partita"), runs.path().join("other")).unwrap();
     let arguments = [
         "--nodes",

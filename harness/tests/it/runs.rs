@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::folder::Folder;
 use crate::longer_runs::{LongerRuns as _, exited_with, run_for, until_enough};
 use crate::support::{assert_run_documented, has_netns, json, partita, printed, run, skip_without, turn};
 
@@ -17,7 +18,7 @@ fn valid(runs: &Path, arguments: &[&str]) -> serde_json::Value {
 #[test]
 fn raft_survives_kills_and_partitions_through_forwarders() {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let arguments = [
         "--network",
         "proxy",
@@ -85,7 +86,7 @@ fn raft_survives_partitions_and_pauses_in_namespaces() {
     if skip_without("network namespaces and iptables", has_netns()) {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let arguments = [
         "--network",
         "netns",
@@ -108,7 +109,7 @@ fn raft_survives_partitions_and_pauses_in_namespaces() {
 #[test]
 fn raft_survives_changes_of_members_and_of_the_leader_and_installs_snapshots() {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     // One replacement, one handover and one snapshot fit; each node that joins is sent a snapshot.
     let arguments = [
         "--nodes",
@@ -161,7 +162,7 @@ fn etcd_survives_partitions_and_kills() {
     if skip_without("etcd (apt-get install etcd-server)", there) {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let network = if has_netns() { "netns" } else { "proxy" };
     let told = json(&{
         let mut command = partita(&["run", "etcd", "--json", "--nodes", "3", "--network", network]);
@@ -206,7 +207,7 @@ fn etcd_survives_changes_of_members_and_of_the_leader_and_compactions() {
     if skip_without("etcd (apt-get install etcd-server)", there) {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let network = if has_netns() { "netns" } else { "proxy" };
     // The change of members comes last: on a busy machine it would leave the others no time, or no whole cluster.
     let schedule = runs.path().join("schedule.toml");
@@ -269,7 +270,7 @@ fn zookeeper_is_a_target() {
     let _turn = turn();
     let there = ["/usr/share/java/zookeeper.jar", "/usr/bin/java"];
     let there = there.iter().all(|path| std::path::Path::new(path).exists());
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let asked = [
         "run",
         "zookeeper",
@@ -313,7 +314,7 @@ fn zookeeper_is_a_target() {
 #[test]
 fn two_runs_side_by_side_leave_each_other_alone() {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let start = |seed: &str, factor: u32| {
         let mut command = partita(&[
             "run",
@@ -346,7 +347,7 @@ fn two_runs_side_by_side_leave_each_other_alone() {
 #[test]
 fn no_member_is_removed_that_a_node_with_a_lost_disk_needs() {
     let _turn = turn();
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let file = runs.path().join("schedule.toml");
     let schedule = r#"schedule = [
         { faults = ["lost-disk:one"], at_ms = 500, for_ms = 3000 },

@@ -9,6 +9,7 @@ use partita_history::object;
 use serde_json::{Value, json};
 
 use crate::doc_links::files;
+use crate::folder::Folder;
 use crate::support::{self, partita, printed, root};
 
 const ALL: [&str; 4] = ["definition", "schedule", "suppressions", "trace"];
@@ -141,14 +142,14 @@ fn expected(refusal: &str) -> BTreeSet<&str> {
 
 /// Empty if the definition is accepted.
 fn refusal_of_definition(text: &str) -> String {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let file = home.path().join("kv.toml");
     fs::write(&file, text).unwrap();
     partita_targets::read(&file).err().unwrap_or_default()
 }
 
 fn refusal_of_command(line: &str, file: &str, text: &str) -> String {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     fs::write(home.path().join(file), text).unwrap();
     printed(
         &partita(&[])
@@ -421,7 +422,7 @@ fn a_variant_has_any_part_of_a_definition_but_its_identity() {
 
 #[test]
 fn a_new_definition_names_its_schema_and_the_others_come_on_request() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let new = |words: &[&str]| {
         let output = partita(&["new"]).args(words).current_dir(&home).output().unwrap();
         assert!(output.status.success(), "{}", printed(&output));

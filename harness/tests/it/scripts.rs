@@ -4,6 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
+use crate::folder::Folder;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{
     has_netns, json, partita, printed, processes_with, root, skip_optional, skip_without,
@@ -35,13 +36,13 @@ pub(crate) fn expect(folder: &Path, line: &str, code: i32, part: &str) -> Output
 }
 
 /// A folder with the sample model in `stock`.
-fn with_sample() -> Option<tempfile::TempDir> {
-    let home = tempfile::tempdir().unwrap();
+fn with_sample() -> Option<Folder> {
+    let home = Folder::new();
     expect(home.path(), "new stock --with model", 0, "This passes");
     (!lacks("python3")).then_some(home)
 }
 
-fn with_examples() -> Option<tempfile::TempDir> {
+fn with_examples() -> Option<Folder> {
     let home = with_sample()?;
     for file in fs::read_dir(root().join("harness/examples/scripts"))
         .unwrap()
@@ -59,7 +60,7 @@ fn a_model_that_breaks_only_in_states_that_never_were_keeps_its_verdict() {
     if lacks("python3") {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let script = "import partita\nclass M(partita.Model):\n def init(self, key): return {}\n def step(self, state, op):\n  \
                   if op.f == 'put': state['x'] = op.value\n  elif op.f == 'take': del state['x']\n  \
                   else: op.expect(len(state), 'it is empty')\n  return state\npartita.serve(M())";
@@ -97,7 +98,7 @@ fn try_samples(language: &str, program: &str, extension: &str) {
         ("model", "the model says: 1 are in stock"),
         ("check", "two decisions: Request r1"),
     ] {
-        let home = tempfile::tempdir().unwrap();
+        let home = Folder::new();
         let home = home.path();
         expect(
             home,
@@ -336,7 +337,7 @@ fn a_hunt_is_no_pass_if_its_check_could_never_be_made() {
     if lacks("python3") {
         return;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let script = "import partita\nclass C(partita.Check):\n def check(self, history, report): \
                   report.not_exercised('Nothing to see.')\npartita.serve(C())";
     fs::write(home.path().join("c.py"), script).unwrap();
@@ -386,7 +387,7 @@ fn a_generator_drives_a_built_in_target_and_its_error_is_no_verdict() {
 
 #[test]
 fn opaque_versions_and_put_if_absent_need_no_script() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let events = |calls: &[(&str, &str, &str)]| {
         let line = |kind, f, value| {
             format!("{{\"process\":1,\"type\":\"{kind}\",\"f\":\"{f}\",\"value\":{value}}}\n")

@@ -5,6 +5,7 @@ use std::net::TcpStream;
 use std::path::Path;
 use std::process::{Child, Stdio};
 
+use crate::folder::Folder;
 use crate::support::partita;
 
 /// A server of this directory, which ends with the test.
@@ -110,7 +111,7 @@ fn make_runs(home: &Path) -> std::path::PathBuf {
 
 #[test]
 fn runs_are_found_filtered_compared_and_downloaded() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let server = Server::of(&make_runs(home.path()));
     let (head, index) = server.get("/");
     assert!(
@@ -168,7 +169,7 @@ fn runs_are_found_filtered_compared_and_downloaded() {
 
 #[test]
 fn paths_cannot_escape_the_root_and_names_are_escaped() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let server = Server::of(&make_runs(home.path()));
     let secret = home.path().join("secret").display().to_string();
     for path in [

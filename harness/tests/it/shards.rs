@@ -7,6 +7,7 @@ use std::process::{Child, Stdio};
 use serde_json::Value;
 
 use crate::bed::{Bed, KUBERNETES, SSH};
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::support::{json, partita, printed, processes_with, turn, until};
 
@@ -65,7 +66,7 @@ fn assert_whole(night: &Path, count: usize) {
 
 #[test]
 fn shards_merge_into_the_night_that_one_machine_would_run() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     fs::write(home.path().join("nightly.toml"), SIMULATED).unwrap();
     let command = |line: &str, index: &str| {
         let mut command = partita(&Vec::from_iter(line.split(' ')));
@@ -106,7 +107,7 @@ fn shards_merge_into_the_night_that_one_machine_would_run() {
 
 #[test]
 fn a_shard_refuses_a_controller_with_another_protocol() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let input = home.path().join("input");
     fs::write(&input, "...").unwrap();
     let mut shard = partita(&["send-shard"]);

@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
+use crate::folder::Folder;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{
     has_netns, json, partita, printed, root, skip_optional, skip_without_installation, turn,
@@ -21,7 +22,7 @@ fn without_programs(folder: &Path, arguments: &[&str]) -> (Option<i32>, String) 
 
 #[test]
 fn shipped_definitions_are_listed_copied_and_explain_their_installation() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Folder::new();
     let ask = |arguments: &[&str]| without_programs(folder.path(), arguments);
     let (_, listed) = ask(&["list", "targets"]);
     for name in [
@@ -66,7 +67,7 @@ fn shipped_definitions_are_listed_copied_and_explain_their_installation() {
 
 #[test]
 fn a_definition_may_have_the_name_of_a_newer_target() {
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Folder::new();
     for name in ["consul", "mysql"] {
         assert_eq!(without_programs(folder.path(), &["new", name]).0, Some(0));
         let (code, text) = without_programs(folder.path(), &["list", &format!("{name}/{name}.toml")]);
@@ -80,7 +81,7 @@ fn verdict(expected: i32, line: &str) -> Option<(i32, String)> {
     if skip_optional("network namespaces", has_netns()) {
         return None;
     }
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Folder::new();
     let mut command = partita(&["run", "--json", "--min-ok", "1"]);
     let output = command
         .args(line.split(' '))

@@ -1,10 +1,11 @@
 //! `partita shrink`: of simulated runs and of histories.
 
+use crate::folder::Folder;
 use crate::support::{json, partita, printed};
 
 #[test]
 fn a_simulated_defect_needs_few_faults_and_few_operations() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let found = partita(&[
         "simulate",
         "raft",
@@ -52,7 +53,7 @@ fn a_simulated_defect_needs_few_faults_and_few_operations() {
 
 #[test]
 fn a_history_shrinks_to_its_contradiction() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let mut lines = Vec::new();
     for value in 1..=30 {
         for kind in ["invoke", "ok"] {

@@ -1,5 +1,6 @@
 //! `partita simulate`: many seeds, one again, and what becomes of a violation.
 
+use crate::folder::Folder;
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{json, partita, printed};
 
@@ -21,7 +22,7 @@ fn a_seed_is_the_same_run_every_time() {
 
 #[test]
 fn a_violation_is_reported_made_smaller_and_drawn() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let file = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
     let (scenario, trace, picture) = (file("scenario.json"), file("trace.txt"), file("picture.svg"));
     let found = simulate(&[
@@ -55,7 +56,7 @@ fn a_violation_is_reported_made_smaller_and_drawn() {
 
 #[test]
 fn a_guided_search_finds_the_same_on_any_number_of_threads_and_says_how_to_repeat_it() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = Folder::new();
     let file = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
     let (scenario, report) = (file("scenario.json"), file("report"));
     let search = [
@@ -91,7 +92,7 @@ fn a_guided_search_finds_the_same_on_any_number_of_threads_and_says_how_to_repea
 #[test]
 fn calibrate_puts_guided_runs_beside_usual_ones() {
     let calibration = until_enough(|factor| {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = Folder::new();
         let words = format!(
             "calibrate --guided --defect forgotten-votes --seeds 6 --time-limit {}s --json --runs-dir",
             3 * factor

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
+use crate::folder::Folder;
 use crate::support::{json, partita, printed, small_turn};
 
 /// Each reads the row that the other deletes.
@@ -42,8 +43,8 @@ fn told(home: &Path, code: i32, line: &str) -> Value {
 }
 
 /// A folder with the sample for SQLite.
-fn with_sample() -> tempfile::TempDir {
-    let home = tempfile::tempdir().unwrap();
+fn with_sample() -> Folder {
+    let home = Folder::new();
     for name in ["definition.toml", "client.py", "server.py"] {
         let sample = crate::support::root().join("harness/templates/sql");
         fs::copy(sample.join(name), home.path().join(name)).unwrap();
@@ -56,7 +57,7 @@ fn write_skew_fails_as_serializable_and_passes_as_snapshot_isolation() {
     if !crate::postgres::can_be_tested() {
         return;
     }
-    let (_turn, folder) = (small_turn(), tempfile::tempdir().unwrap());
+    let (_turn, folder) = (small_turn(), Folder::new());
     let home = folder.path();
     fs::write(home.join("plan.toml"), WRITE_SKEW).unwrap();
     let run = told(home, 1, "run --plan plan.toml");
@@ -162,7 +163,7 @@ fn a_hunt_prints_a_script_and_goes_past_marked_forms() {
 
 #[test]
 fn what_cannot_be_judged_is_refused() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     for (line, why) in [
         (
             "mariadb --isolation repeatable-read",

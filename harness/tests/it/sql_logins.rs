@@ -6,6 +6,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
+use crate::folder::Folder;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{free_port, partita, printed, skip_without, turn, write_certificates};
 
@@ -13,13 +14,13 @@ use crate::support::{free_port, partita, printed, skip_without, turn, write_cert
 struct Server {
     port: u16,
     process: Child,
-    folder: tempfile::TempDir,
+    folder: Folder,
 }
 
 impl Server {
     /// Runs a script in a folder with certificates for `localhost`. It ends in a server on `$PORT`.
     fn start(script: &str) -> Option<Server> {
-        let (folder, port) = (tempfile::tempdir().unwrap(), free_port());
+        let (folder, port) = (Folder::new(), free_port());
         if !write_certificates(folder.path(), "DNS:localhost") {
             return None;
         }

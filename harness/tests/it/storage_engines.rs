@@ -4,19 +4,19 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json as object};
-use tempfile::TempDir;
 
 use crate::disks::disks_can_fail;
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::longer_runs::{TooLittle, exited_with, run_for, until_enough};
 use crate::support::{json, lacks_python, partita, printed, root, skip_optional, turn};
 
 /// A folder with `map.toml`, the definition of `logged_map.py`. `None` if the test must skip.
-pub(crate) fn store(mistakes: &str) -> Option<(TempDir, String)> {
+pub(crate) fn store(mistakes: &str) -> Option<(Folder, String)> {
     if lacks_python() {
         return None;
     }
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let definition = r#"
         variables.mistake = MISTAKES
         variables.cache = { values = [1, 2, 3], changes = true }

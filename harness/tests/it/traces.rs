@@ -6,6 +6,7 @@ use std::process::{Command, Output};
 
 use serde_json::Value;
 
+use crate::folder::Folder;
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{has_netns, json, partita, printed, root, skip_optional, turn};
 
@@ -17,8 +18,8 @@ fn output(home: &Path, line: &str) -> Output {
 }
 
 /// A folder with the example for the built-in servers, whose command gets this prefix.
-fn with_definition(prefix: &str) -> tempfile::TempDir {
-    let home = tempfile::tempdir().unwrap();
+fn with_definition(prefix: &str) -> Folder {
+    let home = Folder::new();
     let text = fs::read_to_string(root().join("harness/examples/built-in/cluster.toml")).unwrap();
     fs::write(
         home.path().join("kv.toml"),
@@ -172,7 +173,7 @@ fn a_removal_that_is_asked_for_once_and_lost_leaves_the_node_its_data() {
     if skip_optional("network namespaces", has_netns()) {
         return;
     }
-    let (_turn, home) = (turn(), tempfile::tempdir().unwrap());
+    let (_turn, home) = (turn(), Folder::new());
     let schedule = "[[schedule]]\nfaults = ['partition:leader']\nat_ms = 500\nfor_ms = 3000\n\
                     [[schedule]]\nfaults = ['membership:follower']\nat_ms = 550\nfor_ms = 1000\nsettings = { removal = 'once' }";
     fs::write(home.path().join("s.toml"), schedule).unwrap();
@@ -214,7 +215,7 @@ fn check_target_refuses_a_trace_that_stays_empty() {
 
 #[test]
 fn a_file_gets_its_violation_or_its_gaps_or_its_malformed_line() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     for (second, code, phrase) in [
         (r#"{"n":"b\u001b","e":"propose","term":2}"#, 1, "`one-leader`"),
         (
@@ -266,7 +267,7 @@ fn the_examples_keep_the_invariants_while_members_are_replaced() {
                 .unwrap();
             assert!(done.status.success(), "{name}: {}", printed(&done));
         }
-        let (_turn, runs) = (turn(), tempfile::tempdir().unwrap());
+        let (_turn, runs) = (turn(), Folder::new());
         let line = format!(
             "run cluster.toml --nemesis membership:follower,kill --time-limit 10s --json --runs-dir {}{options}",
             runs.path().display()

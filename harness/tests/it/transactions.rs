@@ -3,6 +3,7 @@
 use std::path::Path;
 use std::process::Output;
 
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::support::{json, partita, printed};
 
@@ -26,7 +27,7 @@ fn check(directory: &Path, history: &str, options: &[&str]) -> Output {
 
 #[test]
 fn the_level_that_is_named_decides_and_all_are_reported() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     // Elle's own histories name no function.
     for history in [STALE.to_owned(), STALE.replace(":f :txn, ", "")] {
         let strict = check(home.path(), &history, &["--json"]);
@@ -50,7 +51,7 @@ fn the_level_that_is_named_decides_and_all_are_reported() {
 
 #[test]
 fn errors_come_with_a_remedy() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let cases: [(String, &[&str], &str); 5] = [
         (
             STALE.to_owned(),
@@ -102,7 +103,7 @@ fn errors_come_with_a_remedy() {
 
 #[test]
 fn a_shrunk_history_shows_the_same_anomaly() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let file = home.path().join("txns.edn");
     std::fs::write(&file, STALE).unwrap();
     let out = home.path().join("small.jsonl");
@@ -128,7 +129,7 @@ fn a_shrunk_history_shows_the_same_anomaly() {
 
 #[test]
 fn the_page_has_the_levels_and_users_text_stays_text() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let page = home.path().join("page.html");
     let history = STALE.replace(":x", "\"<b>x</b>\"");
     let checked = check(home.path(), &history, &["--html", &page.display().to_string()]);
@@ -139,7 +140,7 @@ fn the_page_has_the_levels_and_users_text_stays_text() {
 
 #[test]
 fn a_run_is_judged_again_as_it_was_unless_the_command_says_otherwise() {
-    let run = tempfile::tempdir().unwrap();
+    let run = Folder::new();
     let plan = "workload = \"txn-append\"\nconsistency = \"serializable\"\nisolation = \"repeatable-read\"\n";
     for (name, text) in [
         ("history.edn", STALE),
@@ -166,7 +167,7 @@ fn a_run_is_judged_again_as_it_was_unless_the_command_says_otherwise() {
 
 #[test]
 fn causal_consistency_with_sessions_is_checked_shrunk_and_replaced_by_another_level() {
-    let run = tempfile::tempdir().unwrap();
+    let run = Folder::new();
     // The last client reads 2, and then the older 1.
     let steps = [
         (0, ":w :x 1"),

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::Value as Json;
 
+use crate::folder::Folder;
 use crate::longer_runs::run_for;
 use crate::support::{assert_run_documented, is_plain_pass, json, lacks_python, printed, root, turn};
 
@@ -52,7 +53,7 @@ const STOP: &str = "--time-limit 120s --on-violation stop";
 #[test]
 #[ignore = "second tier: runs Python nodes"]
 fn raft_has_a_majority_in_each_half() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let Some(told) = expect(
         1,
         home.path(),
@@ -82,7 +83,7 @@ fn raft_has_a_majority_in_each_half() {
 #[test]
 #[ignore = "second tier: runs Python nodes"]
 fn pbft_with_too_small_a_quorum_is_found_out() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let more = format!("--nodes 4 --node-arg quorum=2 {STOP}");
     expect(1, home.path(), "pbft.py", UNTIL_FOUND, &more);
 }
@@ -90,7 +91,7 @@ fn pbft_with_too_small_a_quorum_is_found_out() {
 #[test]
 #[ignore = "second tier: runs Python nodes"]
 fn pbft_survives_and_one_node_stays_the_faulty_one() {
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let schedule = r#"
 [[schedule]]
 faults = ["twins:n1>n2"]

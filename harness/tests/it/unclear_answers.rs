@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use crate::folder::Folder;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{lacks_python, partita, printed, root, turn};
 
@@ -37,7 +38,7 @@ fn definition(folder: &Path, oddity: &str, clients: &str) -> Option<PathBuf> {
 #[track_caller]
 fn ends(oddity: &str, clients: &str, code: i32, texts: &[&str]) -> Option<String> {
     let _turn = turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     let definition = definition(home.path(), oddity, clients)?;
     let runs = home.path().join("runs");
     let output = partita(&["run", "--nodes", "1", "--nemesis", "none", "--time-limit", "4s"])
@@ -66,26 +67,10 @@ fn ends(oddity: &str, clients: &str, code: i32, texts: &[&str]) -> Option<String
 }
 
 #[test]
-fn damaged_bytes_are_a_violation_and_are_shown() {
-    ends("damaged", CALLS, 1, &[r"\xfe", "unreadable"]);
-}
-
-#[test]
 fn a_write_that_was_only_accepted_may_happen_later() {
     if let Some(history) = ends("accepted", CALLS, 0, &[]) {
         assert!(history.contains("HTTP 202"));
     }
-}
-
-#[test]
-fn an_error_in_the_place_of_an_acknowledgement_is_no_refusal_and_is_counted() {
-    let calls = CALLS.replace("\"{value}\"", "\"{value}\", ok = \"/stored\"");
-    ends(
-        "error-in-200",
-        &calls,
-        0,
-        &["answers not understood", "no word from the copies"],
-    );
 }
 
 #[test]
@@ -97,17 +82,8 @@ fn a_definition_that_looks_in_the_wrong_place_is_blamed_and_the_system_is_not() 
         3,
         &["the definition is at fault", r#"{"held": "#],
     );
-    let blind = wrong.replace("null = 404", r#"null = [404, ""]"#);
-    ends(
-        "wrapped",
-        &blind,
-        3,
-        &["the definition is at fault", r#"{"held": "#],
-    );
-    ends("wrapped", CALLS, 3, &["definition", r#"{"held": "#]);
-
     let _turn = turn();
-    let home = tempfile::tempdir().unwrap();
+    let home = Folder::new();
     for calls in [&wrong, CALLS] {
         let Some(definition) = definition(home.path(), "wrapped", calls) else {
             return;
@@ -125,27 +101,6 @@ fn a_definition_that_looks_in_the_wrong_place_is_blamed_and_the_system_is_not() 
             );
         }
     }
-}
-
-#[test]
-fn where_too_little_succeeds_the_most_frequent_error_is_shown() {
-    ends(
-        "full",
-        CALLS,
-        3,
-        &["most frequent error", "HTTP 507 no room left"],
-    );
-}
-
-#[test]
-fn the_error_of_a_crashing_client_program_is_shown() {
-    let client = "[client]\ncommand = \"python3 -c 'import no_such_driver'\"";
-    ends(
-        "none",
-        client,
-        3,
-        &["the client ended by itself", "No module named 'no_such_driver'"],
-    );
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::support::{has_netns, lacks_python, partita, printed, skip_without, small_turn};
 
@@ -22,7 +23,7 @@ fn said(home: &Path, line: &str) -> (Option<i32>, String) {
 
 /// The exit code of `check`. Each call is `[f, argument, result]` on the key `k`; the first ends at 5, the next at 15.
 fn checked(model: &str, calls: &Value, circumstances: &Value) -> Option<i32> {
-    let (home, mut lines) = (tempfile::tempdir().unwrap(), String::new());
+    let (home, mut lines) = (Folder::new(), String::new());
     for (at, call) in calls.as_array().unwrap().iter().enumerate() {
         for (time, kind, value) in [(10 * at, "invoke", &call[1]), (10 * at + 5, "ok", &call[2])] {
             let event =
@@ -129,7 +130,7 @@ fn a_run_and_its_check_blame_nobody_for_a_kill_at_a_slow_stop() {
     }
     let definition = "node.command = 'python3 -BS deaf.py {host} {port}'\nregister = { read.get = '/{key}', write.put = '/{key}={value}' }";
     for (without, code) in [("kill", 2), ("pause", 1)] {
-        let (home, _turn) = (tempfile::tempdir().unwrap(), small_turn());
+        let (home, _turn) = (Folder::new(), small_turn());
         for (name, text) in [
             ("deaf.py", DEAF),
             (
@@ -162,7 +163,7 @@ fn a_run_and_its_check_blame_nobody_for_a_kill_at_a_slow_stop() {
 fn sets_spare_only_the_faults_and_roles_that_are_named() {
     // The nodes end at once, but the plan is written.
     let planned = |without: &str| {
-        let home = tempfile::tempdir().unwrap();
+        let home = Folder::new();
         let definition =
             "node.command = 'false'\nclient.command = 'false'\nrole.api.nodes = 1\nrole.worker.nodes = 1";
         fs::write(

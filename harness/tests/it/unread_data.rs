@@ -1,5 +1,6 @@
 //! `partita check` on files with more, or less, than it reads. Names say nothing here: the data decides.
 
+use crate::folder::Folder;
 use crate::support::{partita, printed};
 
 use Answer::{Invalid, Plain, Refused, Weak};
@@ -528,7 +529,7 @@ fn a_damaged_file_is_no_plain_pass() {
     expect(&rows, "", Plain, "");
     expect(rows.trim_end(), "", Weak, "cut short");
     expect(&format!("40,45,get,12\n{rows}"), "", Weak, "above the header");
-    let run = tempfile::tempdir().unwrap();
+    let run = Folder::new();
     std::fs::write(run.path().join("plan.toml"), "workload = \"register\"").unwrap();
     let [_, _, lines, ..] = everywhere(|_| String::new());
     std::fs::write(run.path().join("history.jsonl"), &lines[..lines.len() - 9]).unwrap();

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use crate::folder::Folder;
 use crate::longer_runs::run_for;
 use crate::support::{json, partita, printed, skip_without, turn};
 
@@ -55,7 +56,7 @@ fn etcd_goes_back_to_the_same_release() {
     if !etcd_is_there() {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     let (output, faults) = upgrade(runs.path(), "etcd", "upgrade:all");
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
     assert!(json(&output)["faults"]["upgrade"]["took"].as_u64() >= Some(1));
@@ -69,7 +70,7 @@ fn etcd_keeps_a_release_that_cannot_be_downgraded() {
     if !etcd_is_there() {
         return;
     }
-    let runs = tempfile::tempdir().unwrap();
+    let runs = Folder::new();
     // All nodes tell the same version as soon as they run, and so none is left that is older.
     let older = etcd_that_says(runs.path(), "3.3.27");
     let (output, faults) = upgrade(runs.path(), &older, "upgrade:one");
@@ -86,7 +87,7 @@ fn releases_of_etcd_that_do_not_follow_each_other_are_refused() {
     if !etcd_is_there() {
         return;
     }
-    let folder = tempfile::tempdir().unwrap();
+    let folder = Folder::new();
     for (version, expected) in [
         ("3.1.0", "etcd can't skip a minor release, as from 3.1 to 3."),
         ("3.99.0", "name the older program with --binary"),

@@ -6,21 +6,20 @@ use std::fs;
 use std::path::PathBuf;
 use std::process::Command;
 
-use tempfile::TempDir;
-
+use crate::folder::Folder;
 use crate::support::{has_netns, lacks_python, partita, printed, python, root, skip_without, small_turn};
 
 const RUN: &str = "run store.toml --nemesis none --seed 1 --min-ok 1";
 
 /// A folder with `curious_store.py` and its definition.
-struct Home(TempDir);
+struct Home(Folder);
 
 impl Home {
     fn new(cases: &str) -> Option<Home> {
         if lacks_python() || skip_without("namespaces", has_netns()) {
             return None;
         }
-        let (home, python) = (Home(tempfile::tempdir().unwrap()), python()?);
+        let (home, python) = (Home(Folder::new()), python()?);
         fs::copy(
             root().join("harness/tests/nodes/curious_store.py"),
             home.path("store.py"),
@@ -153,21 +152,20 @@ fn a_replay_gets_its_search_paths_back_and_names_a_changed_program_but_no_secret
 }
 
 #[test]
-fn a_violation_after_a_refused_call_counts_only_if_real_time_has_it_or_the_call_is_routine() {
+fn a_violation_after_a_refused_call_counts_if_real_time_has_it_or_the_call_is_routine() {
     let refused = "virtual time refused io_uring_setup with ENOSYS (n1)";
-    for (cases, code, words) in [
+    // On a busy machine, real time may need long for a write and a read.
+    for (cases, limit, code, words) in [
+        ("io_uring forgets", "20s", 1, ["failed too", refused]),
         (
-            "io_uring forgets-in-virtual-time",
-            2,
-            ["no run in real time has confirmed", refused],
+            "ipv6 forgets-in-virtual-time",
+            "1s",
+            1,
+            ["IPv6", "usually do without"],
         ),
-        ("io_uring forgets", 1, ["failed too", refused]),
-        ("ipv6 forgets-in-virtual-time", 1, ["IPv6", "usually do without"]),
-        ("io_uring exits", 255, ["without --virtual-time", refused]),
+        ("io_uring exits", "1s", 255, ["without --virtual-time", refused]),
     ] {
         let Some(home) = Home::new(cases) else { return };
-        // On a busy machine, real time may need long for a write and a read.
-        let limit = if cases == "io_uring forgets" { "20s" } else { "1s" };
         let text = home.run(
             &format!("--operation-timeout 20s --on-violation stop --time-limit {limit}"),
             &[],

@@ -7,9 +7,9 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
-use tempfile::TempDir;
 
 use crate::disks::disks_can_fail;
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::support::{
     assert_run_documented, has_netns, json, lacks_python, partita, printed, processes_with, python, root,
@@ -17,11 +17,11 @@ use crate::support::{
 };
 
 /// A folder in which to run commands.
-struct Home(TempDir);
+struct Home(Folder);
 
 impl Home {
     fn new() -> Option<Home> {
-        (!skip_without("namespaces", has_netns())).then(|| Home(tempfile::tempdir().unwrap()))
+        (!skip_without("namespaces", has_netns())).then(|| Home(Folder::new()))
     }
 
     /// With `map.toml`, the definition of a store in Python that makes this mistake.

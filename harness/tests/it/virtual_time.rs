@@ -9,8 +9,8 @@ use std::process::{Command, Output, Stdio};
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
-use tempfile::TempDir;
 
+use crate::folder::Folder;
 use crate::formats::assert_documented;
 use crate::support::{
     assert_run_documented, has_netns, json, lacks_python, partita, printed, processes_with, python, root,
@@ -19,7 +19,7 @@ use crate::support::{
 
 /// A folder in which to run commands.
 struct Home {
-    folder: TempDir,
+    folder: Folder,
     /// The interpreter itself. What is on the search path may be a script that takes long to find it.
     python: &'static str,
 }
@@ -31,7 +31,7 @@ impl Home {
             return None;
         }
         Some(Home {
-            folder: tempfile::tempdir().unwrap(),
+            folder: Folder::new(),
             python: python()?,
         })
     }

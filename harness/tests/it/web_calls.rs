@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use crate::folder::Folder;
 use crate::longer_runs::{TooLittle, until_enough};
 use crate::support::{lacks_python, partita, printed, root, small_turn};
 
@@ -37,7 +38,7 @@ fn said(line: &str, (old, new): (&str, &str)) -> Option<String> {
     if lacks_python() {
         return None;
     }
-    let (home, _turn) = (tempfile::tempdir().unwrap(), small_turn());
+    let (home, _turn) = (Folder::new(), small_turn());
     fs::copy(
         root().join("harness/tests/nodes/web_site.py"),
         home.path().join("web_site.py"),

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path.insert(0, str(Path(__file__).parents[2] / "examples" / "maelstrom"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "examples" / "maelstrom"))
 from node import CRASH, Body, Error, Request, node
 
 habit = sys.argv[1]

@@ -1,7 +1,8 @@
 """Hands out ids, and shows a status, a checksum and an assertion: watched.py MODE ADDRESS NAME
 
 A `correct` node keeps all its promises. A `wrong` one breaks each that it can break while it serves, one that `ends` exits or refuses
-everything from the middle of the load on, and a `blank` one shows nothing that a check could judge.
+everything from the middle of the load on, and a `blank` one shows nothing that a check could judge. One that `usurps` only claims to
+lead for a while.
 """
 
 import itertools
@@ -34,7 +35,7 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         position = 0 if MODE == "blank" else 7
         # The nodes must agree on a leader at the start, and again at the end.
-        usurps = MODE == "wrong" and served > 0 and next(polls) < 4
+        usurps = MODE in ("wrong", "usurps") and served > 0 and next(polls) < 4
         status = {"leads": NAME == "n1" or usurps, "term": position}
         self.answer(200, status | {"position": position, "sum": NAME if MODE == "wrong" else "same"})
 

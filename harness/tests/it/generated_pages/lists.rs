@@ -6,6 +6,7 @@ use partita_protocols::Defect;
 use partita_targets::SHIPPED;
 
 use super::{assert_current, code, table};
+use crate::folder::Folder;
 use crate::support::partita;
 
 #[test]
@@ -24,7 +25,7 @@ fn the_pages_of_lists_are_current() {
 /// The names as people spell them, and their summaries.
 fn listed(list: &str) -> Vec<(String, String)> {
     // Definitions in the working directory would be listed too.
-    let empty = tempfile::tempdir().unwrap();
+    let empty = Folder::new();
     let output = partita(&["list", list, "--color", "never"])
         .current_dir(&empty)
         .output()
