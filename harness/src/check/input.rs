@@ -171,7 +171,10 @@ impl InputOptions {
                 options,
             )?,
         };
-        (input.has_all_checks, input.run) = (model.is_none(), run);
+        // The run's own script has to be named, so that does not ask for one model alone.
+        let is_runs_script =
+            is_script && run.is_some() && settings.checks.iter().any(|it| it == input.model.name);
+        (input.has_all_checks, input.run) = (model.is_none() || is_runs_script, run);
         if input.has_all_checks {
             for name in settings.checks.iter().filter(|name| *name != input.model.name) {
                 match Model::by_name(name) {
