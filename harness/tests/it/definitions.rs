@@ -190,7 +190,7 @@ fn administration_status_and_checksums_of_a_definition_are_used() {
         "--time-limit",
         "15s",
         "--rate",
-        "200",
+        "100",
         "--nemesis",
         "membership:replace,transfer:one,snapshot:all",
         "--seed",

@@ -107,6 +107,7 @@ fn raft_survives_partitions_and_pauses_in_namespaces() {
 }
 
 #[test]
+#[ignore = "second tier: the first has these faults through a definition, and in `consensus`"]
 fn raft_survives_changes_of_members_and_of_the_leader_and_installs_snapshots() {
     let _turn = turn();
     let runs = Folder::new();
