@@ -29,6 +29,11 @@ pub(crate) trait Search: Send {
     fn admits(&mut self, _running: usize) -> bool {
         true
     }
+
+    /// How many more tries than usual may break in a row.
+    fn patience(&self) -> usize {
+        0
+    }
 }
 
 /// How a search is run.
@@ -87,7 +92,7 @@ impl Driver<'_> {
                 return None;
             }
             let running = now.running;
-            if now.broken.len() < BROKEN_MAX && now.search.admits(running) {
+            if !now.keeps_breaking() && now.search.admits(running) {
                 return now.begin();
             }
             // A failed start is quick, so a try that is still running may yet show that the target works.
@@ -117,7 +122,7 @@ impl Driver<'_> {
         });
         let mut end = shared.into_inner().unwrap_or_else(PoisonError::into_inner);
         end.tally.wall = began.elapsed();
-        let gave_up = end.broken.len() >= BROKEN_MAX || end.tally.finished == 0;
+        let gave_up = end.keeps_breaking() || end.tally.finished == 0;
         let broken = end.broken.pop().filter(|_| gave_up && !(self.is_interrupted)());
         match end.error.or(broken) {
             Some(error) if end.tally.violated == 0 => Err(error),
@@ -145,6 +150,10 @@ impl Driver<'_> {
 }
 
 impl<S: Search> Shared<'_, S> {
+    fn keeps_breaking(&self) -> bool {
+        self.broken.len() >= BROKEN_MAX + self.search.patience()
+    }
+
     fn begin(&mut self) -> Option<S::Try> {
         let next = self.search.next().map_err(|error| self.error = Some(error));
         next.ok().flatten().inspect(|_| self.running += 1)

@@ -39,12 +39,14 @@ fn a_crash_at_the_start_is_a_finding_only_if_another_run_starts() {
     let _turn = turn();
     let hunt = "hunt raft --nemesis pause --time-limit 1s --jobs 1 --time-budget 1h";
     let home = Folder::new();
-    let once = format!("mkdir \"$home/first\" 2>/dev/null && {RUST} && exit 101");
-    let output = with_server(home.path(), &once, hunt);
+    let at_first =
+        format!("for it in 1 2 3 4; do mkdir \"$home/$it\" 2>/dev/null && {RUST} && exit 101; done");
+    let output = with_server(home.path(), &at_first, hunt);
     let told = json(&output);
+    assert_eq!(told["found"]["episode"], 1, "{told}");
     assert_eq!(
         (&told["episodes"], &told["broken"]),
-        (&2.into(), &0.into()),
+        (&5.into(), &0.into()),
         "{told}"
     );
     assert_eq!(

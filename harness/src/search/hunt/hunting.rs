@@ -38,6 +38,8 @@ const FIRST: u64 = 0;
 const REPLAY: u64 = u64::MAX;
 /// After so many skipped runs the next one runs, since there may be no other workload.
 const SKIPPED_MAX: usize = 10;
+/// A target that has only crashed so far gets so many more starts than one that fails in another way.
+const MORE_STARTS: usize = 17;
 
 /// A violation.
 pub(crate) struct Finding {
@@ -245,11 +247,19 @@ impl Search for Hunting<'_> {
         self.room.as_mut().is_none_or(|it| it.admits(running)) && self.unshrunk.is_empty()
     }
 
+    /// One start is enough to make findings of these crashes, and a bug of the first election may spare few.
+    fn patience(&self) -> usize {
+        self.crashed.len().min(MORE_STARTS)
+    }
+
     fn take(&mut self, (id, planned, ran): (u64, Planned, Ran)) -> anyhow::Result<Ending> {
         self.end(id, &planned, &ran);
+        let outcome = (ran.ended.as_ref()).map_or_else(|it| it.outcome.as_deref(), |it| Some(&it.0));
+        if outcome.is_some_and(|it| failed_start::has_started(&it.run_dir)) {
+            self.count_earlier_crashes()?;
+        }
         let ending = match ran.ended {
             Ok((outcome, run, result)) => {
-                self.has_started |= failed_start::has_started(&outcome.run_dir);
                 self.hunt.session.reached.add(result.reached);
                 self.hunt.session.outages.add(&result.outages);
                 let dir = &mut self.hunt.dir;
@@ -268,7 +278,6 @@ impl Search for Hunting<'_> {
             }
             Err(broken) => {
                 let run = broken.outcome.as_ref().map(|outcome| &outcome.run_dir);
-                self.has_started |= run.is_some_and(|it| failed_start::has_started(it));
                 let refusal = run.and_then(|it| Circumstances::read(it).ok()?.refused_values);
                 match refusal.filter(|_| planned.schedule.value_size.is_some()) {
                     Some(refusal) => self.keep_values_small(&refusal),
@@ -279,7 +288,6 @@ impl Search for Hunting<'_> {
             }
         };
         self.hunt.session.tally.add(&ending);
-        self.count_earlier_crashes()?;
         self.save()?;
         self.show();
         if self.under_way.is_empty() {

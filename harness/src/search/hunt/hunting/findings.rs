@@ -49,12 +49,12 @@ impl Hunting<'_> {
         }
     }
 
-    /// Those that came before the first start have counted as broken so far.
+    /// A cluster has started. The crashes that came before the first have counted as broken so far.
     pub(super) fn count_earlier_crashes(&mut self) -> anyhow::Result<()> {
-        while self.has_started && !self.crashed.is_empty() {
-            let (planned, outcome) = self.crashed.remove(0);
+        self.has_started = true;
+        self.hunt.dir.corpus.broken -= self.crashed.len() as u64;
+        for (planned, outcome) in std::mem::take(&mut self.crashed) {
             let corpus = &mut self.hunt.dir.corpus;
-            corpus.broken -= 1;
             let is_other = |run: &String| !outcome.run_dir.ends_with(run);
             corpus
                 .unexplained
