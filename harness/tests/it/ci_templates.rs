@@ -103,7 +103,7 @@ fn a_night_fails_for_a_new_bug_or_an_error_and_goes_on_from_its_cache() {
     assert!(home.join(".partita/hunt/corpus.json.old").exists());
 }
 
-/// Otherwise a hunt in an unprivileged container draws them, and its episodes break.
+/// Otherwise a hunt in an unprivileged container draws them, and its runs break.
 #[test]
 fn faults_that_need_namespaces_are_known_to_be_impossible_without_them() {
     // A user without a mapping has no privileges, and may make no further namespaces.

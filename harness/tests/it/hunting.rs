@@ -12,7 +12,7 @@ use crate::formats::assert_documented;
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{json, partita, printed, processes_with, turn, until_fault};
 
-/// A short hunt on three nodes with its directory in `home`, one episode at a time.
+/// A short hunt on three nodes with its directory in `home`, one run at a time.
 fn hunt(home: &Path, arguments: &[&str]) -> Output {
     partita(&["hunt", "--nodes", "3", "--jobs", "1", "--json", "--dir"])
         .arg(home.join("hunt"))
@@ -97,8 +97,8 @@ fn a_night_runs_the_strategy_that_is_due_although_it_outlasts_the_budget() {
     std::fs::write(&state, corpus.to_string()).unwrap();
     // With two jobs, the second run begins before the time is over.
     let rota = night("2")["effort"]["themes"].take();
-    let episodes = ["common-bugs", "random"].map(|name| &rota[name]["episodes"]);
-    assert_eq!(episodes, [1, 1], "{rota}");
+    let runs = ["common-bugs", "random"].map(|name| &rota[name]["episodes"]);
+    assert_eq!(runs, [1, 1], "{rota}");
 }
 
 #[test]
@@ -129,7 +129,7 @@ fn a_hunt_resumes_only_with_its_own_options() {
     assert_eq!([&first["episodes"], &again["episodes"]], [1, 2]);
     let corpus = std::fs::read_to_string(corpus).unwrap();
     assert_documented("corpus.json", &serde_json::from_str(&corpus).unwrap());
-    // Two episodes begin before the time is over.
+    // Two runs begin before the time is over.
     let resumed = partita(&["hunt", "--json", "--time", "1s", "--jobs", "2", "--resume"])
         .arg(home.path().join("hunt"))
         .output()
@@ -245,7 +245,7 @@ fn hunt_after(home: &Path, first: &str, time: &str) -> Output {
 }
 
 #[test]
-fn starts_that_fail_do_not_end_a_hunt_while_another_episode_works() {
+fn starts_that_fail_do_not_end_a_hunt_while_another_run_works() {
     let _turn = turn();
     let home = Folder::new();
     // Only the second start succeeds.

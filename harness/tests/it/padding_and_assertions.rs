@@ -121,11 +121,11 @@ fn a_store_that_takes_texts_and_damages_a_large_one_is_invalid() {
 
 #[test]
 #[ignore = "second tier: it hunts or shrinks"]
-fn a_hunt_whose_large_values_are_refused_counts_that_episode_and_says_that_none_was_tried() {
+fn a_hunt_whose_large_values_are_refused_counts_that_run_and_says_that_none_was_tried() {
     let Some(home) = store("small-values") else { return };
     let _turn = turn();
     let hunt = "--nemesis failpoints --workload register --time-limit 1s --jobs 1 --seed 1 --shrink-time 0s";
-    // The hunt goes on until an episode has padded values.
+    // The hunt goes on until a run has padded values.
     for _ in 0..40 {
         let output = partita(&["hunt", "--json", "--time-budget", "1s", "--dir"])
             .args([home.path().join("hunt"), home.path().join("store.toml")])
@@ -143,7 +143,7 @@ fn a_hunt_whose_large_values_are_refused_counts_that_episode_and_says_that_none_
             return;
         }
     }
-    panic!("no episode had padded values");
+    panic!("no run had padded values");
 }
 
 const KILLS: &str = "--nemesis kill --nemesis-interval 1s --time-limit 4s";

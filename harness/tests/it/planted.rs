@@ -7,14 +7,14 @@ use toml::{Table, Value};
 
 use crate::support::{partita, printed, root};
 
-/// The folders with the code that draws a hunt's episodes and chooses its crash points.
+/// The folders with the code that draws a hunt's runs and chooses its crash points.
 const SEARCH: [&str; 3] = [
     "harness/src/search/hunt",
     "nemesis/src/crash_points",
     "workloads/generator/src",
 ];
 
-/// Random faults, and the themes that the planted stores can't have: they are no applications, have no ordered map, tell of no votes,
+/// Random faults, and the strategies that the planted stores can't have: they are no applications, have no ordered map, tell of no votes,
 /// and are hunted in real time.
 const WITHOUT_PLANTED_BUG: [&str; 8] = [
     "random",
@@ -72,16 +72,17 @@ fn the_table_and_the_stores_have_the_same_bugs() {
 }
 
 #[test]
-fn each_theme_has_a_bug_and_all_that_a_bug_justifies_exists() {
+fn each_strategy_has_a_bug_and_all_that_a_bug_justifies_exists() {
     let code = SEARCH.map(|folder| text_below(&root().join(folder))).concat();
-    let themes = partita_generator::hunt::strategies::names().filter(|it| !WITHOUT_PLANTED_BUG.contains(it));
-    let themes = BTreeSet::from_iter(themes.map(str::to_owned));
+    let strategies =
+        partita_generator::hunt::strategies::names().filter(|it| !WITHOUT_PLANTED_BUG.contains(it));
+    let strategies = BTreeSet::from_iter(strategies.map(str::to_owned));
 
     let bugs = bugs();
     let justified = bugs.values().flat_map(|bug| bug["justifies"].as_array().unwrap());
     let justified = justified.map(|it| it.as_str().unwrap().to_owned());
-    let (justified_themes, others): (BTreeSet<_>, _) = justified.partition(|it| themes.contains(it));
-    assert_eq!(justified_themes, themes);
+    let (with_bugs, others): (BTreeSet<_>, _) = justified.partition(|it| strategies.contains(it));
+    assert_eq!(with_bugs, strategies);
     for name in others {
         let is_defined = [format!("const {name}:"), format!("fn {name}(")].map(|it| code.contains(&it));
         assert!(is_defined.contains(&true), "the search has no `{name}`");

@@ -341,7 +341,7 @@ fn a_hunt_is_no_pass_if_its_check_could_never_be_made() {
     let script = "import partita\nclass C(partita.Check):\n def check(self, history, report): \
                   report.not_exercised('Nothing to see.')\npartita.serve(C())";
     fs::write(home.path().join("c.py"), script).unwrap();
-    // With so few successes wanted, no episode is starved.
+    // With so few successes wanted, no run is starved.
     let hunt = "hunt raft --nodes 1 --workload plain-register --model c.py --min-ok 1 --nemesis pause --time-limit 3s \
                 --time-budget 2s --jobs 1";
     expect(home.path(), hunt, 3, "a check could not be made in 1 of them");

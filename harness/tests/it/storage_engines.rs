@@ -338,7 +338,7 @@ fn a_default_hunt_draws_the_value_with_the_bug_and_a_short_one_says_what_it_left
     let plan = fs::read_to_string(run.unwrap().join("plan.toml")).unwrap();
     assert!(plan.contains("mistake=skips-deletes"), "{plan}");
 
-    // There is time for one episode. With this seed, its first life soon makes the call that is missing.
+    // There is time for one run. With this seed, its first test case soon makes the call that is missing.
     let told = until_enough(|factor| {
         let told = json(&hunt(&format!(
             "--seed 2 --variable mistake=none --time-limit {}s --time-budget 1s",

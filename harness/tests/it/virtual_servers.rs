@@ -417,7 +417,7 @@ fn lives_of_a_hunt_go_on_from_earlier_crash_points_and_still_repeat() {
     let options = "map.toml --workload short-lives --nemesis kill,power-cut --time-limit 1s --seed 1";
     let (_, unaware) = home.run(options);
     let _turn = small_turn();
-    // How many episodes fit into a budget depends on the machine.
+    // How many runs fit into a budget depends on the machine.
     let mut line = format!("hunt {options} --virtual-time --dir hunt");
     until("the hunt has visited a crash point", || {
         let mut hunt = home.command(&format!("{line} --jobs 1 --time-budget 1s --json"));
@@ -426,9 +426,9 @@ fn lives_of_a_hunt_go_on_from_earlier_crash_points_and_still_repeat() {
         line = "hunt --resume hunt".into();
         told["crash_points"]["visited"].as_u64().unwrap() > 0
     });
-    // A hunt keeps few of its runs, so this one is started as the next episode would be.
-    let mut episode = home.command("run --json --corpus hunt/corpus.json --plan");
-    let told = json(&episode.arg(unaware.join("plan.toml")).output().unwrap());
+    // A hunt keeps few of its runs, so this one is started as the next run would be.
+    let mut next = home.command("run --json --corpus hunt/corpus.json --plan");
+    let told = json(&next.arg(unaware.join("plan.toml")).output().unwrap());
     let run = home.0.path().join(told["run_dir"].as_str().unwrap());
     assert!(plan_of(&run)["crash_points"].is_object());
     assert!(
