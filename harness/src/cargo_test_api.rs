@@ -26,8 +26,7 @@ use partita_target::Target;
 use partita_workloads::Workload;
 
 use crate::cli;
-use crate::os::own_executable;
-use crate::os::own_executable::quoted;
+use crate::os::own_executable::{self, quoted, quoted_path};
 use crate::plan::{RunRequest, node_names};
 use crate::registry::target_and_fault_lookup::{self, Added};
 use crate::run::subprocess::{self, Outcome};
@@ -218,7 +217,7 @@ fn starter(folder: &Path, program: &Path, test: &str) -> anyhow::Result<PathBuf>
          # `partita` with what the test `{test}` tests.\n\
          for word; do set -- \"$@\" \"=$word\"; shift; done\n\
          exec {} --exact {} --include-ignored --nocapture --test-threads=1 \"=$0\" \"$@\" {RESULTS}>&1 >/dev/null\n",
-        quoted(&program.display().to_string()),
+        quoted_path(program),
         quoted(test),
     );
     let write = || {

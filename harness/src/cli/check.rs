@@ -385,8 +385,6 @@ pub(super) mod tests {
     mod agreement;
     mod every_model;
 
-    use std::path::Path;
-
     use partita_checker::{Analysis, Options};
 
     use super::*;
@@ -415,22 +413,23 @@ pub(super) mod tests {
         partita_checker::check(&stale(), model, &Options::default(), &|| false).unwrap()
     }
 
-    #[test]
-    fn a_judged_history_as_text_and_json() {
-        let history = stale();
+    fn checked() -> CheckedFile<'static> {
         let model = Model::by_name("register").unwrap();
-        let options = Options::default();
-        let checked = || CheckedFile {
+        CheckedFile {
             file: Path::new("history.jsonl"),
-            operations: history.len(),
-            analysis: partita_checker::check(&history, model, &options, &|| false).unwrap(),
+            operations: stale().len(),
+            analysis: stale_read(),
             other_checks: Vec::new(),
             findings: Vec::new(),
-            lints: partita_checker::lint(&history, model, &options),
+            lints: partita_checker::lint(&stale(), model, &Options::default()),
             notes: vec!["judged as `register`".to_owned()],
             not_read: Vec::new(),
             weaknesses: Vec::new(),
-        };
+        }
+    }
+
+    #[test]
+    fn a_judged_history_as_text_and_json() {
         let both = [checked(), checked()];
         let lines: String = both.iter().map(|checked| checked.line(false)).collect();
         let output = both[0].line(true) + &lines + &total(Verdict::Invalid, &both);
@@ -447,15 +446,12 @@ pub(super) mod tests {
             let mut analysis = stale_read();
             (analysis.verdict, analysis.anomalies) = (Verdict::Valid, Vec::new());
             let checked = [CheckedFile {
-                file: Path::new("history.jsonl"),
-                operations: 3,
                 analysis,
-                other_checks: Vec::new(),
                 lints: Vec::new(),
-                findings: Vec::new(),
                 notes: Vec::new(),
                 not_read: vec!["hung".to_owned()],
                 weaknesses,
+                ..checked()
             }];
             for text in [checked[0].line(false), checked[0].page(stale(), "", &[])] {
                 assert_eq!(text.contains("valid, weakly tested"), is_weak);

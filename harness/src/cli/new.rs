@@ -82,6 +82,12 @@ macro_rules! template {
     };
 }
 
+macro_rules! templates {
+    ($folder:literal: $($file:literal),+) => {
+        &[$(template!($folder, $file)),+]
+    };
+}
+
 macro_rules! schema {
     ($file:literal) => {
         ($file, include_str!(concat!("../../schemas/", $file)))
@@ -100,19 +106,10 @@ impl Language {
     /// The definition, the server, and what else is needed.
     fn templates(self) -> Result<&'static [Template], Failure> {
         let files: &[Template] = match self {
-            Language::Python => &[
-                template!("python", "definition.toml"),
-                template!("python", "server.py"),
-            ],
-            Language::Go => &[template!("go", "definition.toml"), template!("go", "server.go")],
-            Language::Node => &[
-                template!("node", "definition.toml"),
-                template!("node", "server.mjs"),
-            ],
-            Language::Rust => &[
-                template!("rust", "definition.toml"),
-                template!("rust", "server.rs"),
-            ],
+            Language::Python => templates!("python": "definition.toml", "server.py"),
+            Language::Go => templates!("go": "definition.toml", "server.go"),
+            Language::Node => templates!("node": "definition.toml", "server.mjs"),
+            Language::Rust => templates!("rust": "definition.toml", "server.rs"),
             Language::Shell => &[
                 template!("shell", "definition.toml"),
                 template!("python", "server.py"),
@@ -213,57 +210,27 @@ fn copy(folder: &Path, shipped: &Shipped) -> Result<(), Failure> {
     print(&format!(
         "{definition} is a copy of `{}`. Change it as docs/reference/definitions.md says, and run it:\n  {}\n",
         shipped.name(),
-        own_executable::command(&["run".to_owned(), definition.clone()]),
+        command(&["run", &definition]),
     ));
     Ok(())
 }
 
 fn embedded(folder: &Path, language: Language) -> Result<(), Failure> {
-    let (store, files): (_, &[Template]) = match language {
-        Language::Python => (
-            "SQLite",
-            &[
-                template!("embedded/python", "definition.toml"),
-                template!("embedded/python", "server.py"),
-            ],
-        ),
-        Language::Go => (
-            "a small store",
-            &[
-                template!("embedded/go", "definition.toml"),
-                template!("embedded/go", "store.go"),
-                template!("embedded/go", "server.go"),
-            ],
-        ),
-        Language::Rust => (
-            "a small store",
-            &[
-                template!("embedded/rust", "definition.toml"),
-                template!("embedded/rust", "store.rs"),
-                template!("embedded/rust", "server.rs"),
-            ],
-        ),
-        Language::Cpp => (
-            "a small store",
-            &[
-                template!("embedded/cpp", "definition.toml"),
-                template!("embedded/cpp", "store.hpp"),
-                template!("embedded/cpp", "server.cpp"),
-            ],
-        ),
-        Language::Java => (
-            "a small store",
-            &[
-                template!("embedded/java", "definition.toml"),
-                template!("embedded/java", "Store.java"),
-                template!("embedded/java", "Server.java"),
-            ],
-        ),
+    let files: &[Template] = match language {
+        Language::Python => templates!("embedded/python": "definition.toml", "server.py"),
+        Language::Go => templates!("embedded/go": "definition.toml", "store.go", "server.go"),
+        Language::Rust => templates!("embedded/rust": "definition.toml", "store.rs", "server.rs"),
+        Language::Cpp => templates!("embedded/cpp": "definition.toml", "store.hpp", "server.cpp"),
+        Language::Java => templates!("embedded/java": "definition.toml", "Store.java", "Server.java"),
         Language::Node | Language::Shell => {
             return Err(usage!(
                 "`--from embedded` comes in Python, Go, Rust, C++ and Java only. A server of your own can be in any language (docs/systems/storage-engines.md)"
             ));
         }
+    };
+    let store = match language {
+        Language::Python => "SQLite",
+        _ => "a small store",
     };
     let definition = write_definition(folder, files)?;
     print(&format!(
@@ -277,9 +244,13 @@ fn embedded(folder: &Path, language: Language) -> Result<(), Failure> {
     Ok(())
 }
 
+fn command(words: &[&str]) -> String {
+    own_executable::command(&Vec::from_iter(words.iter().map(|&it| it.to_owned())))
+}
+
 /// The command for a short hunt.
 fn hunt(target: &str) -> String {
-    own_executable::command(&["hunt", target, "--time-budget", "1m"].map(str::to_owned))
+    command(&["hunt", target, "--time-budget", "1m"])
 }
 
 fn sql(folder: &Path, language: Language) -> Result<(), Failure> {
@@ -288,12 +259,8 @@ fn sql(folder: &Path, language: Language) -> Result<(), Failure> {
             "`--from sql` comes in Python only. Your own programs can be in any language (docs/reference/definitions.md)"
         ));
     }
-    let files = [
-        template!("sql", "definition.toml"),
-        template!("sql", "server.py"),
-        template!("sql", "client.py"),
-    ];
-    let definition = write_definition(folder, &files)?;
+    let files = templates!("sql": "definition.toml", "server.py", "client.py");
+    let definition = write_definition(folder, files)?;
     print(&format!(
         "{definition} runs SQLite as a node. This interleaves transactions on it, and should find nothing:\n  {}\n\
          Its variant `duckdb` needs Python's package of that name:\n  {}\n\
@@ -311,19 +278,14 @@ fn application(folder: &Path, language: Language) -> Result<(), Failure> {
             "`--from application` comes in Python only. Your own programs can be in any language (docs/systems/applications.md)"
         ));
     }
-    let files = [
-        template!("application", "definition.toml"),
-        template!("application", "worker.py"),
-        template!("application", "api.py"),
-        template!("application", "bank.py"),
-        template!("application", "plumbing.py"),
-        template!("application", "promise.py"),
-    ];
-    let definition = write_definition(folder, &files)?;
+    let files = templates!("application":
+        "definition.toml", "worker.py", "api.py", "bank.py", "plumbing.py", "promise.py"
+    );
+    let definition = write_definition(folder, files)?;
     print(&format!(
         "{definition} describes a shop that can charge an order twice. This finds that, and needs Redis:\n  {}\n\
          Then change the line below THE BUG in {} as it says, and hunt again. What comes next: docs/systems/applications.md\n",
-        own_executable::command(&["hunt".to_owned(), definition.clone()]),
+        command(&["hunt", &definition]),
         folder.join(files[1].0).display(),
     ));
     Ok(())
@@ -334,15 +296,14 @@ fn system(folder: &Path, language: Language) -> Result<(), Failure> {
     let text = [files[0].1, include_str!("../../templates/consensus.toml")].concat();
     files[0].1 = &text;
     let definition = write_definition(folder, &files)?;
-    let run = ["run", &definition, "--nodes", "3", "--time-limit", "15s"].map(str::to_owned);
     print(&format!(
         "{} is a key-value server with a bug. This finds it:\n  {}\n\
          Then change the line below THE BUG as it says, and run it again.\n\
          Next, put your own server into {definition} (docs/cluster/connect.md), try it, and hunt:\n  {}\n  {}\n\
          For Raft or another consensus protocol, also uncomment the tables at the end of that file (docs/cluster/consensus.md).\n",
         folder.join(files[1].0).display(),
-        own_executable::command(&run),
-        own_executable::command(&["check-target".to_owned(), definition.clone()]),
+        command(&["run", &definition, "--nodes", "3", "--time-limit", "15s"]),
+        command(&["check-target", &definition]),
         hunt(&definition),
     ));
     Ok(())
@@ -354,18 +315,12 @@ fn write_part(folder: &Path, language: Language, part: Part) -> Result<(), Failu
         Part::Model => (
             template!("script/model", "model.py"),
             template!("script/model", "model.go"),
-            &[
-                template!("script/model", "valid.jsonl"),
-                template!("script/model", "invalid.jsonl"),
-            ],
+            templates!("script/model": "valid.jsonl", "invalid.jsonl"),
         ),
         Part::Check => (
             template!("script/check", "check.py"),
             template!("script/check", "check.go"),
-            &[
-                template!("script/check", "valid.jsonl"),
-                template!("script/check", "invalid.jsonl"),
-            ],
+            templates!("script/check": "valid.jsonl", "invalid.jsonl"),
         ),
         Part::Workload => (
             template!("script/workload", "workload.py"),
@@ -386,8 +341,6 @@ fn write_part(folder: &Path, language: Language, part: Part) -> Result<(), Failu
     write(folder, &[&[source], histories].concat(), None)?;
     let path = |file: &str| Path::new(".").join(folder).join(file).display().to_string();
     let script = path(source.0);
-    let command =
-        |words: &[&str]| own_executable::command(&Vec::from_iter(words.iter().map(|&it| it.to_owned())));
     let [passes, fails] = match part {
         Part::Workload => {
             let run = ["run", "raft", "--workload", &script, "--time-limit", "15s"];
@@ -436,19 +389,9 @@ fn node(folder: &Path, language: Language, workload: &MaelstromWorkload) -> Resu
     };
     let name = workload.name;
     let test = |nodes: &str| {
-        let node = [
-            "maelstrom",
-            "test",
-            "-w",
-            name,
-            "--bin",
-            &binary,
-            "--node-count",
-            nodes,
-        ];
+        let node = ["maelstrom", "test", "-w", name, "--bin", &binary];
         let load = ["--concurrency", "2n", "--rate", "100", "--time-limit", "5"];
-        let words: Vec<_> = node.into_iter().chain(load).map(str::to_owned).collect();
-        own_executable::command(&words)
+        command(&[&node[..], &["--node-count", nodes], &load].concat())
     };
     let limit = match workload.template.passes_as_cluster {
         true => String::new(),

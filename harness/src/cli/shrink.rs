@@ -18,7 +18,7 @@ use super::simulate::smaller;
 use super::{Failure, print, print_json, say, terminal, units};
 use crate::check::input::InputOptions;
 use crate::os::files;
-use crate::os::own_executable::quoted;
+use crate::os::own_executable::{quoted, quoted_path};
 use crate::plan::variables::{by_name, split};
 use crate::plan::{Plan, Step};
 use crate::reproduce::replay::Original;
@@ -207,8 +207,8 @@ fn text_of_history(
     format!(
         "smaller: {left} of {before} operations: {}: {}\n  reproduce: {program} check {} --model {}{asked}\n",
         anomaly.name,
-        partita_history::printable(&anomaly.story),
-        quoted(&file.display().to_string()),
+        printable(&anomaly.story),
+        quoted_path(file),
         model.name
     )
 }
@@ -217,23 +217,20 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
     let plan = Plan::read(&arguments.what.join("plan.toml")).map_err(Failure::Usage)?;
     crate::run::subprocess::use_environment_of(&arguments.what).map_err(Failure::Usage)?;
     let original = Original::read(&arguments.what).map_err(Failure::Usage)?;
-    if original
-        .as_ref()
-        .is_some_and(|it| it.verdict == Verdict::Unknown && !it.anomalies.is_empty())
-    {
-        return Err(usage!(
-            "the verdict of `{}` is unknown, and only an invalid run can be shrunk",
-            arguments.what.display()
-        ));
+    let run = arguments.what.display();
+    match original {
+        Some(it) if it.verdict == Verdict::Invalid => {}
+        Some(it) if it.verdict == Verdict::Unknown && !it.anomalies.is_empty() => {
+            return Err(usage!(
+                "the verdict of `{run}` is unknown, and only an invalid run can be shrunk"
+            ));
+        }
+        _ => {
+            return Err(usage!(
+                "`{run}` found no violation, so there is nothing to shrink"
+            ));
+        }
     }
-    original
-        .filter(|it| it.verdict == Verdict::Invalid)
-        .ok_or_else(|| {
-            usage!(
-                "`{}` found no violation, so there is nothing to shrink",
-                arguments.what.display()
-            )
-        })?;
     let jobs = match (arguments.jobs.map(usize::from), plan.virtual_time) {
         (None, true) => crate::os::jobs::cores(),
         (None, false) => shrink::jobs(hunt::jobs(None, &plan)?),
@@ -269,7 +266,7 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
         let report = shrunk
             .report
             .iter()
-            .map(|it| format!("report: {}", quoted(&it.display().to_string())));
+            .map(|it| format!("report: {}", quoted_path(it)));
         let asides = String::from_iter(report.chain(asides(&totals)).map(|line| format!("  {line}\n")));
         print(&(text_of_run(&shrunk, &plan, &options.file) + &asides));
     }
@@ -295,7 +292,7 @@ fn not_repeated(totals: &Totals) -> Failure {
 fn asides(totals: &Totals) -> impl Iterator<Item = String> {
     let runs = |count: usize| units::counted(count as u64, "run");
     let others = totals.others.last().map(|run| {
-        let run = quoted(&run.display().to_string());
+        let run = quoted_path(run);
         let program = quoted(crate::os::own_executable::name());
         format!(
             "{} failed in another way; to see one: {program} report {run}",
@@ -303,7 +300,7 @@ fn asides(totals: &Totals) -> impl Iterator<Item = String> {
         )
     });
     let broken = totals.broken.last().map(|why| {
-        let why = partita_history::printable(why);
+        let why = printable(why);
         format!("{} had no verdict; the last: {why}", runs(totals.broken.len()))
     });
     others.into_iter().chain(broken)
@@ -357,7 +354,7 @@ pub(super) fn text_of_run(shrunk: &Shrunk, before: &Plan, file: &Path) -> String
     };
     let reproduce = format!(
         "reproduce: {program} run --plan {}\n  {again}\n",
-        quoted(&file.display().to_string())
+        quoted_path(file)
     );
     let reproduce = variables(shrunk) + &reproduce;
     if let Some(test_case) = &shrunk.plan.sql_test_case {
@@ -466,11 +463,24 @@ fn variables(shrunk: &Shrunk) -> String {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
     use crate::cli::tests::pretty;
     use crate::plan::tests::plan;
     use crate::text::documented_formats::assert_documented;
+
+    pub(in crate::cli) fn shrunk(plan: Plan, hits: u64, runs: u64) -> Shrunk {
+        Shrunk {
+            plan,
+            needed: Vec::new(),
+            story: String::new(),
+            renamed: None,
+            report: None,
+            as_test_case: None,
+            hits,
+            runs,
+        }
+    }
 
     #[test]
     fn what_is_left_of_a_run_as_text_and_json() {
@@ -479,16 +489,7 @@ mod tests {
         small.faults.truncate(1);
         small.nodes.truncate(3);
         (small.concurrency, small.rate, small.time_limit_ms) = (3, 62.5, 4_500);
-        let shrunk = Shrunk {
-            plan: small,
-            needed: Vec::new(),
-            story: String::new(),
-            renamed: None,
-            report: None,
-            as_test_case: None,
-            hits: 7,
-            runs: 10,
-        };
+        let shrunk = shrunk(small, 7, 10);
         let file = Path::new("small plan.toml");
         insta::assert_snapshot!("shrunk-text", text_of_run(&shrunk, &before, file));
         let told = shrunk.json(&before, file);
@@ -499,16 +500,7 @@ mod tests {
     #[test]
     fn a_plan_that_is_no_smaller_is_not_called_so() {
         let before = plan("partition");
-        let same = Shrunk {
-            plan: before.clone(),
-            needed: Vec::new(),
-            story: String::new(),
-            renamed: None,
-            report: None,
-            as_test_case: None,
-            hits: 0,
-            runs: 0,
-        };
+        let same = shrunk(before.clone(), 0, 0);
         let text = text_of_run(&same, &before, Path::new("small-plan.toml"));
         assert!(text.starts_with("not smaller: 15 of 15 faults"), "{text}");
         assert!(

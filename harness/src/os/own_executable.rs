@@ -75,6 +75,11 @@ pub(crate) fn quoted(word: &str) -> String {
     quoter.quote(word).expect("only NUL is ever refused").into_owned()
 }
 
+/// The same for a path.
+pub(crate) fn quoted_path(path: &Path) -> String {
+    quoted(&path.display().to_string())
+}
+
 /// What is wrong with a command line, without the usage text.
 pub(crate) fn first_line(error: &clap::Error) -> String {
     let text = error.to_string();

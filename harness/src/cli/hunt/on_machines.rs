@@ -14,7 +14,7 @@ use super::Arguments;
 use crate::nights::matrix_run::directory::RESULT;
 use crate::nights::remote::Progress;
 use crate::os::files;
-use crate::os::own_executable::{command, quoted};
+use crate::os::own_executable::{command, quoted_path};
 use crate::search::hunt::saved_state::Corpus;
 use crate::search::hunt::shards;
 use crate::search::hunt::summary::minutes;
@@ -104,7 +104,7 @@ pub(super) fn main(
         let shrink = command(&["shrink".into(), run.display().to_string()]);
         print(&format!(
             "  shrink: {shrink}\n  report: {}\n",
-            quoted(&run.join("report.html").display().to_string())
+            quoted_path(&run.join("report.html"))
         ));
     }
     print(&groups.text());

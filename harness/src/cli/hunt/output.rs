@@ -41,53 +41,34 @@ pub(super) fn start(hunt: &Hunt, time: Duration) -> String {
 
 /// The progress line of a run. Observations measure the states of replicas, and tell nothing about an application.
 pub(super) fn line(corpus: &Corpus, passed: Duration, end: &RunEnd<'_>, has_replicas: bool) -> String {
-    let (number, seconds) = (corpus.begun(), passed.as_secs_f64());
-    match end {
+    let mut number = corpus.begun();
+    let what = match end {
         RunEnd::Broke(error) => {
             // If the hunt gives up, it prints all of the last error.
             let error = format!("{error:#}");
-            format!(
-                "{seconds:>5.0} s  run {number} broke: {}",
-                error.lines().next().unwrap_or_default()
-            )
+            format!(" broke: {}", error.lines().next().unwrap_or_default())
         }
         RunEnd::SmallValuesOnly(refusal) => {
-            format!(
-                "{seconds:>5.0} s  run {number} was refused its padded values, so values stay small: {refusal}"
-            )
+            format!(" was refused its padded values, so values stay small: {refusal}")
         }
         RunEnd::Violated(case, is_open) => {
-            let run = if case.fails() && case.recent == 1 {
-                format!("; in {}", case.run.display())
-            } else {
-                String::new()
+            let (status, run) = match case.recent {
+                1 if case.fails() => (case.status(), format!("; in {}", case.run.display())),
+                2.. if case.fails() => ("again".into(), String::new()),
+                _ => (case.status(), String::new()),
             };
             let next = if *is_open { "; it is being shrunk" } else { "" };
-            format!(
-                "{seconds:>5.0} s  run {number}: {}: {}{run}{next}",
-                if case.fails() && case.recent > 1 {
-                    "again".into()
-                } else {
-                    case.status()
-                },
-                case.headline()
-            )
+            format!(": {status}: {}{run}{next}", case.headline())
         }
-        RunEnd::Shrunk(case) => format!("{seconds:>5.0} s  run {}, shrunk: {}", case.last, case.headline()),
-        RunEnd::Late(reason) => format!(
-            "{seconds:>5.0} s  run {number} can't be judged: {}",
-            printable(reason)
-        ),
-        RunEnd::Unjudged(outcome) => format!(
-            "{seconds:>5.0} s  run {number} can't be judged: {}",
-            partita_history::printable(&outcome.reason)
-        ),
+        RunEnd::Shrunk(case) => {
+            number = case.last;
+            format!(", shrunk: {}", case.headline())
+        }
+        RunEnd::Late(reason) => format!(" can't be judged: {}", printable(reason)),
+        RunEnd::Unjudged(outcome) => format!(" can't be judged: {}", printable(&outcome.reason)),
         RunEnd::Ended(schedule, ..) if schedule.workload.as_deref().is_some_and(is_sql) => {
             let with = String::from_iter(schedule.variables.iter().map(|it| format!("; {it}")));
-            format!(
-                "{seconds:>5.0} s  run {number}: {} so far{with}",
-                counted(corpus.test_cases, "valid test case")
-            )
+            format!(": {} so far{with}", counted(corpus.test_cases, "valid test case"))
         }
         RunEnd::Ended(schedule, verdict, new) => {
             let mut faults: Vec<String> = Vec::new();
@@ -115,12 +96,10 @@ pub(super) fn line(corpus: &Corpus, passed: Duration, end: &RunEnd<'_>, has_repl
                 (is_verbose() && points.known > 0)
                     .then(|| format!("{} of {} crash points", points.visited, points.known)),
             ];
-            format!(
-                "{seconds:>5.0} s  run {number}: {}",
-                Vec::from_iter(parts.into_iter().flatten()).join("; ")
-            )
+            format!(": {}", Vec::from_iter(parts.into_iter().flatten()).join("; "))
         }
-    }
+    };
+    format!("{:>5.0} s  run {number}{what}", passed.as_secs_f64())
 }
 
 /// The result of `--json`.

@@ -11,8 +11,7 @@ use partita_simulator::Options;
 
 use crate::cli::say;
 use crate::os::jobs;
-use crate::os::own_executable::first_line;
-use crate::os::own_executable::quoted;
+use crate::os::own_executable::{first_line, quoted_path};
 use crate::search::driver::Driver;
 use crate::search::tally::Tally;
 use crate::simulate::Simulation;
@@ -225,12 +224,7 @@ impl Arguments {
             }
         };
         let milliseconds = |time: Duration| format!("{}ms", time.as_millis());
-        add(
-            "binary",
-            self.binary
-                .as_ref()
-                .map(|it| quoted(&it.display().to_string()).to_string()),
-        );
+        add("binary", self.binary.as_deref().map(quoted_path));
         add("nodes", self.nodes.map(|it| it.to_string()));
         add("spares", self.spares.map(|it| it.to_string()));
         add("concurrency", self.clients.map(|it| it.to_string()));
@@ -257,8 +251,5 @@ pub(crate) fn check(words: &[String]) -> anyhow::Result<()> {
 
 /// The command that repeats a scenario.
 pub(in crate::cli) fn replay_command(protocol: &str, file: &Path) -> String {
-    format!(
-        "partita simulate {protocol} --scenario {}",
-        quoted(&file.display().to_string())
-    )
+    format!("partita simulate {protocol} --scenario {}", quoted_path(file))
 }

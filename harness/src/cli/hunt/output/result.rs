@@ -7,7 +7,7 @@ use partita_history::printable;
 
 use crate::cli::shrink;
 use crate::cli::terminal::{excerpt, painted};
-use crate::os::own_executable::quoted;
+use crate::os::own_executable::quoted_path;
 use crate::search::hunt::coverage::ObservationKind;
 use crate::search::hunt::directory::PAGE;
 use crate::search::hunt::saved_state::{Unexplained, WEAK};
@@ -27,10 +27,7 @@ pub(in crate::cli::hunt) fn text(summary: &HuntSummary<'_>, is_verbose: bool) ->
     if let Some(violation) = violation(summary) {
         return verdict + &violation + &suppressions(summary, false) + &findings.suppressions();
     }
-    let page = format!(
-        "  page: {}\n",
-        quoted(&summary.directory.join(PAGE).display().to_string())
-    );
+    let page = format!("  page: {}\n", quoted_path(&summary.directory.join(PAGE)));
     match is_verbose {
         true => verdict + &details(summary) + &page + &findings.text(),
         false => verdict + &brief(summary) + &page + &findings.brief_text(),
@@ -115,8 +112,7 @@ fn violation(summary: &HuntSummary<'_>) -> Option<String> {
     } else {
         text += &format!("  reproduce: {}\n", summary.command());
     }
-    let report = reproduction.report(finding);
-    text += &format!("  report: {}\n", quoted(&report.display().to_string()));
+    text += &format!("  report: {}\n", quoted_path(&reproduction.report(finding)));
     text += &warnings(summary);
     Some(text + &format!("  look for other bugs: {}\n", summary.resume()))
 }
@@ -309,7 +305,7 @@ fn troubles(summary: &HuntSummary<'_>) -> String {
     for Unexplained { run, reason } in &corpus.unexplained {
         text += &format!("  unexplained: {}\n", printable(reason));
         let run = run.iter().map(|run| summary.directory.join("runs").join(run));
-        text.extend(run.map(|run| format!("    kept: {}\n", quoted(&run.display().to_string()))));
+        text.extend(run.map(|run| format!("    kept: {}\n", quoted_path(&run))));
     }
     text
 }

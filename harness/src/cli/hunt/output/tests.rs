@@ -6,9 +6,9 @@ use anstream::adapter::strip_str;
 use partita_checker::Verdict;
 
 use super::*;
+use crate::cli::shrink::tests::shrunk;
 use crate::cli::tests::pretty;
 use crate::plan::tests::plan;
-use crate::reproduce::shrink::Shrunk;
 use crate::run::subprocess::{Anomaly, Outcome};
 use crate::search::hunt::Session;
 use crate::search::hunt::hunting::Finding;
@@ -32,6 +32,17 @@ fn three_runs() -> Corpus {
     }
     corpus.seconds = 40.0;
     corpus
+}
+
+fn finding(outcome: Outcome) -> Finding {
+    Finding {
+        number: 4,
+        is_sorted: false,
+        signature: Default::default(),
+        seconds: 54.0,
+        outcome,
+        plan: plan("kill"),
+    }
 }
 
 fn ended(corpus: &Corpus) -> HuntSummary<'_> {
@@ -152,27 +163,13 @@ fn a_hunt_that_found_nothing_says_how_far_it_got() {
     let told = json(&ended);
     assert_documented("partita hunt --json", &told);
     insta::assert_snapshot!("nothing-json", pretty(&told));
-    let passed = Duration::from_secs(40);
-    let lines = [
-        line(
-            &corpus,
-            passed,
-            &RunEnd::Ended(&corpus.kept[0].schedule, Verdict::Valid, 2),
-            true,
-        ),
-        line(
-            &corpus,
-            passed,
-            &RunEnd::Late("the cluster did not recover"),
-            true,
-        ),
-        line(
-            &corpus,
-            passed,
-            &RunEnd::Broke(&anyhow::anyhow!("no network\nand the end of each log")),
-            true,
-        ),
+    let broke = anyhow::anyhow!("no network\nand the end of each log");
+    let ends = [
+        RunEnd::Ended(&corpus.kept[0].schedule, Verdict::Valid, 2),
+        RunEnd::Late("the cluster did not recover"),
+        RunEnd::Broke(&broke),
     ];
+    let lines = ends.map(|end| line(&corpus, Duration::from_secs(40), &end, true));
     insta::assert_snapshot!("episodes-text", lines.join("\n"));
 }
 
@@ -198,30 +195,13 @@ fn a_violation_is_reported_with_what_repeats_it() {
         command: "partita run --plan plan.toml".into(),
         ..Outcome::default()
     };
-    let finding = Finding {
-        number: 4,
-        is_sorted: false,
-        signature: Default::default(),
-        seconds: 54.0,
-        outcome,
-        plan: plan("kill"),
-    };
+    let finding = finding(outcome);
     let mut small = finding.plan.clone();
     small.faults.truncate(1);
-    let shrunk = Shrunk {
-        plan: small,
-        needed: Vec::new(),
-        story: String::new(),
-        renamed: None,
-        report: None,
-        as_test_case: None,
-        hits: 4,
-        runs: 5,
-    };
     let reproduction = Reproduction {
         hits: 3,
         runs: 5,
-        small: Some((shrunk, "small-plan.toml".into())),
+        small: Some((shrunk(small, 4, 5), "small-plan.toml".into())),
     };
     let found = HuntSummary {
         found: Some((finding, reproduction)),
@@ -248,15 +228,7 @@ fn a_warning_is_stored_and_told_whatever_the_verdict() {
         recent: 1,
         ..case("lost write", "kill")
     });
-    let finding = Finding {
-        number: 4,
-        is_sorted: false,
-        signature: Default::default(),
-        seconds: 54.0,
-        outcome: Outcome::default(),
-        plan: plan("kill"),
-    };
-    for found in [None, Some((finding, Reproduction::default()))] {
+    for found in [None, Some((finding(Outcome::default()), Reproduction::default()))] {
         let failed = HuntSummary {
             found,
             ..ended(&corpus)
