@@ -173,8 +173,13 @@ pub(crate) fn mark(verdict: Verdict) -> Html {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
+
+    /// A page without what all pages have, for a snapshot.
+    pub(crate) fn unstyled(page: &str) -> String {
+        page.replace(STYLE, "").replace(markup::STYLE, "")
+    }
 
     #[test]
     fn text_is_escaped_once_and_markup_never() {

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Context;
+use partita_checker::Verdict;
 
 use super::measurements::Side;
 use crate::nights::matrix_run::directory;
@@ -154,7 +155,7 @@ impl Sides {
                     }
                     // One broken run must not spoil the others.
                     Err(error) => {
-                        side.add_broken();
+                        side.judged(Verdict::HarnessFailure);
                         warn(&format!("{run} broke: {error:#}"));
                     }
                 }

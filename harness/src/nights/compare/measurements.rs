@@ -44,16 +44,11 @@ impl Side {
         }
     }
 
-    fn judged(&mut self, verdict: Verdict) {
+    pub(crate) fn judged(&mut self, verdict: Verdict) {
         *self.verdicts.entry(verdict.to_string()).or_default() += 1;
         // Other verdicts don't say whether there is a violation.
         self.trials += u64::from([Verdict::Valid, Verdict::Invalid].contains(&verdict));
         self.found += u64::from(verdict == Verdict::Invalid);
-    }
-
-    /// Adds a run that ended without a result.
-    pub(crate) fn add_broken(&mut self) {
-        self.judged(Verdict::HarnessFailure);
     }
 
     fn measured(&mut self, name: &'static str, key: &str, value: f64) {
@@ -149,32 +144,17 @@ fn load_end(history: &History, time_limit: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use partita_history::{Event, EventType, OpEvent, Value};
+    use partita_history::Call;
 
     use super::*;
     use crate::statistics::latencies;
 
     /// Writes that are invoked at one time, in milliseconds, and end ok at another.
     fn history(writes: &[(u64, u64)]) -> History {
-        let mut history = History::default();
-        for &(invoked, completed) in writes {
-            for (kind, ms) in [(EventType::Invoke, invoked), (EventType::Ok, completed)] {
-                let event = OpEvent {
-                    index: 0,
-                    time: ms * 1_000_000,
-                    process: 0,
-                    kind,
-                    f: "write".into(),
-                    key: None,
-                    value: Value::Null,
-                    observed: None,
-                    node: None,
-                    error: None,
-                };
-                history.push(Event::Op(event)).unwrap();
-            }
-        }
-        history
+        let write = |&(invoked, completed): &(u64, u64)| {
+            Call::new(0, invoked * 1_000_000..completed * 1_000_000, "write", ())
+        };
+        History::from_calls(writes.iter().map(write)).unwrap()
     }
 
     #[test]
@@ -204,21 +184,11 @@ mod tests {
             ..Summary::default()
         };
         file("verdict.json", serde_json::to_string(&summary).unwrap());
-        let writes: Vec<(u64, u64)> = (0..1_000)
-            .map(|at| at * 10)
-            .map(|at| {
-                (
-                    at,
-                    if (7_480..8_040).contains(&at) {
-                        8_045
-                    } else {
-                        at + 5
-                    },
-                )
-            })
-            .collect();
         let mut lines = Vec::new();
-        for (process, &(begun, ended)) in writes.iter().enumerate() {
+        for process in 0..1_000_u64 {
+            let begun = process * 10;
+            let waits = (7_480..8_040).contains(&begun);
+            let ended = if waits { 8_045 } else { begun + 5 };
             for (kind, ms) in [("invoke", begun), ("ok", ended)] {
                 let line = serde_json::json!({"time": ms * 1_000_000, "process": process, "type": kind, "f": "write", "value": 1});
                 lines.push((ms, line.to_string()));
@@ -260,7 +230,7 @@ mod tests {
             ..subprocess::Outcome::default()
         };
         side.add_run("seed 1", &broken).unwrap();
-        side.add_broken();
+        side.judged(Verdict::HarnessFailure);
         for verdict in [
             Verdict::Unknown,
             Verdict::NotExercised,

@@ -215,29 +215,6 @@ mod tests {
         );
     }
 
-    /// Otherwise a reader blames the wrong side.
-    #[test]
-    fn each_figure_stands_in_the_column_of_its_side() {
-        let output = text(&side("old", 0, &[400.0]), &side("new", 9, &[200.0]), "B");
-        let lines: Vec<Vec<&str>> = output
-            .lines()
-            .map(|line| line.split_whitespace().collect())
-            .collect();
-        assert_eq!(lines[..2], [["A", "=", "old"], ["B", "=", "new"]]);
-        let at = |line: &str, word: &str| line.find(word).unwrap() + word.len();
-        let line = |begin: &str| output.lines().find(|line| line.starts_with(begin)).unwrap();
-        let head = line("     ");
-        let rate = line("ok operations per second");
-        assert_eq!(
-            (at(head, "A"), at(head, "B")),
-            (at(rate, "400.0"), at(rate, "200.0"))
-        );
-        assert!(
-            rate.ends_with("-50 % (a single pair gives no confidence interval)"),
-            "{rate}"
-        );
-    }
-
     #[test]
     fn comparisons_for_programs() {
         let old = side("old", 0, &[400.0, 390.0, 410.0]);

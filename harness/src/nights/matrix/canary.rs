@@ -126,14 +126,14 @@ pub(super) fn of_file(
     let common = (!it.simulated)
         .then(|| source.request(span.clone(), &it.options, &reserved))
         .transpose()?;
-    let in_table = |error: anyhow::Error| source.error(span.clone(), &format!("{error:#}"));
+    let in_table = source.at(span.clone());
     for defect in defects.into_iter().take(draw) {
         let mut test = if let Some(common) = &common {
-            Plan::new(request_of_try(protocol, defect, common, seed, 0)).map_err(in_table)?;
+            Plan::new(request_of_try(protocol, defect, common, seed, 0)).map_err(&in_table)?;
             run(protocol, defect, tries, &it.options, common, seed)
         } else {
             let test = simulation(protocol, defect, tries, &it.options, seed);
-            (source.parsers.simulation)(&test.tries[0]).map_err(in_table)?;
+            (source.parsers.simulation)(&test.tries[0]).map_err(&in_table)?;
             test
         };
         // Two tables may draw the same defect.
@@ -146,8 +146,8 @@ pub(super) fn of_file(
     Ok(())
 }
 
-/// A name with the options, as other tests have it.
-fn named(name: &str, options: &str) -> String {
+/// The name of a test, with its options.
+pub(super) fn named(name: &str, options: &str) -> String {
     format!("{name} {}", options.trim()).trim_end().to_owned()
 }
 

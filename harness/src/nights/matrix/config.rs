@@ -193,8 +193,7 @@ fn of_runs(
         } else {
             target.get_ref().clone()
         };
-        let found = target_and_fault_lookup::target(&named)
-            .map_err(|wrong| source.error(target.span(), &format!("{wrong:#}")))?;
+        let found = target_and_fault_lookup::target(&named).map_err(source.at(target.span()))?;
         known::read(&known::file(&named))?;
         let is_started = common.attach.is_empty() && found.facts().attached.is_empty();
         if is_started {
@@ -222,10 +221,6 @@ fn of_runs(
                     arguments.push(set.clone());
                     arguments.extend(["--seed".to_owned(), seed.to_string()]);
                     arguments.extend(runs.options.split_whitespace().map(str::to_owned));
-                    let wrong = |at: &Range<usize>| {
-                        let at = at.clone();
-                        move |error: anyhow::Error| source.error(at, &format!("{error:#}"))
-                    };
                     let listed = set.split(',').map(str::to_owned);
                     let request = RunRequest {
                         target: named.clone(),
@@ -234,8 +229,8 @@ fn of_runs(
                         seed: Some(seed),
                         ..common.clone()
                     };
-                    Plan::settled(request.clone()).map_err(wrong(&at))?;
-                    let plan = Plan::new(request).map_err(wrong(&faults.span()))?;
+                    Plan::settled(request.clone()).map_err(source.at(at.clone()))?;
+                    let plan = Plan::new(request).map_err(source.at(faults.span()))?;
                     let options = match runs.options.trim() {
                         "" => String::new(),
                         options => format!(" {options}"),
@@ -281,7 +276,7 @@ fn workloads<'a>(
                 .filter(|it| script::is_path(it));
             let fitting = fitting_workloads(target, is_attached)
                 .or_else(|wrong| own.map(|_| Vec::new()).ok_or(wrong))
-                .map_err(|wrong| source.error(name.span(), &format!("{wrong:#}")))?;
+                .map_err(source.at(name.span()))?;
             let names = own
                 .into_iter()
                 .chain(fitting.into_iter().map(|workload| workload.name()));
@@ -335,12 +330,10 @@ fn of_simulations(
                 source.error(at.span(), &format!("{error:#}"))
             })?;
             let workload = workload.map_or(String::new(), |name| format!(" {}", name.get_ref()));
-            let name = format!(
-                "simulated {}{workload} {}",
-                protocol.get_ref(),
-                simulations.options.trim()
+            let name = canary::named(
+                &format!("simulated {}{workload}", protocol.get_ref()),
+                &simulations.options,
             );
-            let name = name.trim_end().to_owned();
             groups.push(vec![MatrixTest {
                 name: format!("{name} seeds {first}+{}", simulations.seeds),
                 group: name,

@@ -101,15 +101,12 @@ pub(crate) fn plan(options: &MatrixOptions, parsers: Parsers, warn: fn(&str)) ->
         shard: options.shard.map(|shard| shard.to_string()),
         plan: build.map(|_| format!("{:08x}", plan.finalize())),
         build: build.map(|sum| format!("{sum:08x}")),
-        missing_shards: Vec::new(),
-        placements: Vec::new(),
-        mixed_versions: Vec::new(),
-        earlier: Vec::new(),
         time_budget_ms: budget.map(|budget| u64::try_from(budget.as_millis()).unwrap_or(u64::MAX)),
         retries: matrix.retries,
         shrink_time_ms: u64::try_from(matrix.shrink_time.as_millis()).unwrap_or(u64::MAX),
         jobs: options.jobs.map_or_else(scheduler::jobs_by_default, usize::from),
         tests: matrix.tests,
+        ..MatrixRun::default()
     })
 }
 

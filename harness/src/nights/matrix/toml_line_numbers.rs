@@ -30,7 +30,12 @@ impl Source<'_> {
         reserved: &[&str],
     ) -> anyhow::Result<RunRequest> {
         let words = Vec::from_iter(options.split_whitespace().map(str::to_owned));
-        (self.parsers.run)(&words, reserved).map_err(|error| self.error(span, &format!("{error:#}")))
+        (self.parsers.run)(&words, reserved).map_err(self.at(span))
+    }
+
+    /// Puts the line of `span` before an error and its causes.
+    pub(super) fn at(&self, span: Range<usize>) -> impl Fn(anyhow::Error) -> anyhow::Error {
+        move |error| self.error(span.clone(), &format!("{error:#}"))
     }
 
     /// A message with the line: `nightly.toml:12: unknown target ...`.

@@ -31,7 +31,7 @@ pub(crate) const FILE: &str = "night.json";
 pub(crate) const RESULT: &str = "result.json";
 
 /// `night.json`.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct MatrixRun {
     /// The version of the format.
     pub(crate) format: u32,
@@ -335,18 +335,10 @@ pub(crate) mod tests {
             file: "nightly.toml".into(),
             started: "2026-11-21T02:00:00Z".into(),
             seed: 7,
-            shard: None,
-            plan: None,
-            build: None,
-            missing_shards: Vec::new(),
-            placements: Vec::new(),
-            mixed_versions: Vec::new(),
-            earlier: Vec::new(),
             time_budget_ms: Some(60_000),
-            retries: 0,
-            shrink_time_ms: 0,
             jobs: 1,
             tests,
+            ..MatrixRun::default()
         }
     }
 

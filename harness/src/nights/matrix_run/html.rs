@@ -111,7 +111,7 @@ fn row(test: &MatrixTest, done: Option<&TestResult>) -> [Html; 6] {
 mod tests {
     use super::*;
     use crate::nights::matrix_run::summary::tests::sample_matrix_run;
-    use crate::text::html_builder::STYLE;
+    use crate::text::html_builder::tests::unstyled;
 
     #[test]
     fn a_matrix_run_as_a_page() {
@@ -120,9 +120,6 @@ mod tests {
         let page = page(&dir, &MatrixSummary::of(&dir));
         assert!(!page.contains("<b>") && !page.contains("<write>"), "{page}");
         assert!(page.contains("<a href=\"runs/a/report.html\">"), "{page}");
-        insta::assert_snapshot!(
-            page.replace(STYLE, "")
-                .replace(partita_reports::markup::STYLE, "")
-        );
+        insta::assert_snapshot!(unstyled(&page));
     }
 }

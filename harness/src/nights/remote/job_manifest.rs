@@ -23,13 +23,7 @@ const USER: u32 = 1000;
 /// The Job. Its pods have the file in an annotation, so there is no second object to clean up.
 pub(super) fn job(work: &Work, image: &str) -> Value {
     let jobs = work.jobs.unwrap_or(1);
-    let mut arguments = Vec::from_iter(
-        work.command
-            .iter()
-            .chain(&["/partita/work"])
-            .map(|&word| word.to_owned()),
-    );
-    arguments.extend(work.options.iter().cloned());
+    let mut arguments = work.arguments("/partita/work");
     arguments.extend([
         format!("--shard=auto/{}", work.shards),
         format!("--jobs={jobs}"),

@@ -142,6 +142,12 @@ impl Machines {
 }
 
 impl Work {
+    /// The words that all shards have, if they find the file under this name.
+    fn arguments(&self, file: &str) -> Vec<String> {
+        let command = self.command.iter().copied().chain([file]).map(str::to_owned);
+        command.chain(self.options.iter().cloned()).collect()
+    }
+
     fn shard(&self, index: usize) -> Shard {
         Shard {
             number: index as u64 + 1,

@@ -78,8 +78,7 @@ fn packed_for_each_shard(work: &Work, folder: &Path) -> anyhow::Result<Vec<File>
 
 /// The command line of a shard, without its directory.
 fn arguments(work: &Work, index: usize) -> Vec<String> {
-    let mut words = Vec::from_iter(work.command.iter().chain(&[WORK]).map(|&word| word.to_owned()));
-    words.extend_from_slice(&work.options);
+    let mut words = work.arguments(WORK);
     words.push(format!("--shard={}", work.shard(index)));
     words.extend(work.jobs.map(|jobs| format!("--jobs={jobs}")));
     words

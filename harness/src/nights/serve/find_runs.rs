@@ -229,14 +229,9 @@ pub(super) fn is_in_store(root: &File, path: &str) -> bool {
     has_logs && is_run(root, path) && !is_run(root, workload) && !is_run(root, "")
 }
 
-/// Whether a path is the directory of a matrix run.
-fn is_matrix_run(root: &File, path: &str) -> bool {
-    has(root, path, directory::FILE)
-}
-
 /// Whether a path is the directory of a matrix run or a hunt, which keep their runs in `runs`.
 pub(super) fn has_runs(root: &File, path: &str) -> bool {
-    is_matrix_run(root, path) || has(root, path, files::HUNT)
+    has(root, path, directory::FILE) || has(root, path, files::HUNT)
 }
 
 fn has(root: &File, path: &str, name: &str) -> bool {

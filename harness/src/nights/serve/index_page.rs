@@ -185,7 +185,7 @@ mod tests {
     use super::super::find_runs::tests::verdict;
     use super::*;
     use crate::nights::matrix_run::summary::tests::sample_matrix_run;
-    use crate::text::html_builder::STYLE;
+    use crate::text::html_builder::tests::unstyled;
 
     #[test]
     fn an_index_of_runs_and_matrix_runs_as_a_page() {
@@ -213,9 +213,7 @@ mod tests {
         sample_matrix_run(home.path());
         let runs = RunIndex::new(File::open(home.path()).unwrap());
         let form = BTreeMap::from([("sort".to_owned(), "oldest".to_owned())]);
-        let page = page(&runs, &form)
-            .replace(STYLE, "")
-            .replace(partita_reports::markup::STYLE, "");
+        let page = unstyled(&page(&runs, &form));
         assert!(!page.contains("<1>") && !page.contains("<script>"), "{page}");
         insta::assert_snapshot!(page);
     }

@@ -89,16 +89,13 @@ fn text(name: &str, values: [impl std::fmt::Display; 2]) -> Html {
 mod tests {
     use super::super::find_runs::tests::row;
     use super::*;
-    use crate::text::html_builder::STYLE;
+    use crate::text::html_builder::tests::unstyled;
 
     #[test]
     fn two_runs_as_a_page() {
         let rows = (row("20261121T020000Z-<raft>-7", "valid"), row("b", "invalid"));
         let page = page(&rows.0, &rows.1, |row| (row.path == "b").then_some((2.0, 31.25)));
         assert!(!page.contains("<raft>") && !page.contains("<script>"), "{page}");
-        insta::assert_snapshot!(
-            page.replace(STYLE, "")
-                .replace(partita_reports::markup::STYLE, "")
-        );
+        insta::assert_snapshot!(unstyled(&page));
     }
 }
