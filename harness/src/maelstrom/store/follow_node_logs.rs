@@ -1,13 +1,13 @@
 //! Prints what nodes log, send and receive, while they run.
 
 use std::fs::File;
-use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 
 use partita_targets::{MESSAGES, RecordedMessage};
 
+use crate::os::tail::Tail;
 use crate::run::cluster::setup::RunContext;
 use crate::run::directory::node_directory;
 
@@ -32,19 +32,17 @@ struct Followed<'a> {
     /// The node, if this is its log; otherwise the file has messages.
     log_of: Option<&'a str>,
     path: PathBuf,
-    file: Option<BufReader<File>>,
-    /// The beginning of a line whose end is still to come.
-    line: Vec<u8>,
+    tail: Option<Tail>,
 }
 
 impl Followed<'_> {
-    fn next_line(&mut self) -> Option<String> {
-        if self.file.is_none() {
-            self.file = File::open(&self.path).ok().map(BufReader::new);
+    /// Gives `take` each whole line that is new, without its line break.
+    fn read(&mut self, take: impl Fn(&str)) {
+        if self.tail.is_none() {
+            self.tail = File::open(&self.path).ok().map(Tail::new);
         }
-        self.file.as_mut()?.read_until(b'\n', &mut self.line).ok()?;
-        self.line.pop_if(|last| *last == b'\n')?;
-        Some(String::from_utf8_lossy(&std::mem::take(&mut self.line)).into_owned())
+        let Some(tail) = &mut self.tail else { return };
+        while let Ok(true) = tail.read(|line| take(&String::from_utf8_lossy(&line[..line.len() - 1]))) {}
     }
 }
 
@@ -56,8 +54,7 @@ impl Logs {
             let followed = |name, log_of| Followed {
                 log_of,
                 path: node_directory(&run.directory, node).join(name),
-                file: None,
-                line: Vec::new(),
+                tail: None,
             };
             files.extend(self.log_stderr.then(|| followed("node.log", Some(node.as_str()))));
             files.extend((self.log_net_send || self.log_net_recv).then(|| followed(MESSAGES, None)));
@@ -73,9 +70,8 @@ impl Logs {
                 while goes_on {
                     goes_on = done.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout);
                     for file in &mut files {
-                        while let Some(line) = file.next_line() {
-                            self.text(file.log_of, &line).inspect(|text| progress.line(text));
-                        }
+                        let log_of = file.log_of;
+                        file.read(|line| self.text(log_of, line).iter().for_each(|it| progress.line(it)));
                     }
                 }
             });
