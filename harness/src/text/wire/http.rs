@@ -6,7 +6,7 @@ use super::{HIDDEN, Reader, content, shorten, unknown, value};
 const ROUTINE: &str = "host user-agent date server connection keep-alive transfer-encoding vary expect te \
     cache-control pragma x-powered-by x-content-type-options x-frame-options traceparent";
 
-pub(super) fn starts(bytes: &[u8]) -> bool {
+pub(crate) fn starts(bytes: &[u8]) -> bool {
     let line = Reader(bytes).line();
     line.starts_with(b"HTTP/1.") || line.ends_with(b" HTTP/1.1") || line.ends_with(b" HTTP/1.0")
 }

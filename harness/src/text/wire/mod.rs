@@ -54,6 +54,14 @@ pub(crate) fn texts(earlier: &[[Vec<u8>; 2]], request: &[u8], reply: &[u8]) -> [
     [0, 1].map(|side| finish(&texts[side], now[side].len()))
 }
 
+/// The lines of one side, or `other` if it has none.
+fn lines_or(lines: &[String], other: &str) -> String {
+    match lines {
+        [] => other.into(),
+        _ => lines.join("\n"),
+    }
+}
+
 fn both(text: &str) -> [String; 2] {
     [text.into(), text.into()]
 }

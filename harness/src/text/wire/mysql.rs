@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::secrets::{mentions, names_secret};
-use super::{Exchange, FRAGMENT, HIDDEN, LOGIN, Reader, both, error, signed, statement, value};
+use super::{Exchange, FRAGMENT, HIDDEN, LOGIN, Reader, both, error, lines_or, signed, statement, value};
 
 const QUOTES: &[u8] = b"'\"";
 const COMPRESSED: u64 = (1 << 5) | (1 << 26);
@@ -105,13 +105,7 @@ pub(super) fn texts(earlier: &[Exchange], now: Exchange) -> [String; 2] {
     } else {
         FRAGMENT
     };
-    [(lines, "(no statement)"), (replies, other)].map(|(lines, other)| {
-        if lines.is_empty() {
-            other.into()
-        } else {
-            lines.join("\n")
-        }
-    })
+    [lines_or(&lines, "(no statement)"), lines_or(&replies, other)]
 }
 
 /// Each command comes with the reply to its preparation, as MariaDB describes columns only once.

@@ -4,6 +4,7 @@ use partita_protocols::described::Described;
 use partita_protocols::{Decode, Protocol, ProtocolKind, ProtocolVisitor};
 use serde_json::{Map, Value};
 
+pub(crate) use super::http::starts as begins_http;
 use super::{RECORDED, Reader, Unread, etcd, http, one_line, shorten, transport};
 
 const TEXT_MAX: usize = 400;
@@ -79,7 +80,7 @@ impl Decoder {
         if let Framing::Etcd(stream) = &mut self.framing {
             if http::starts(bytes) {
                 all.push(Described {
-                    fields: first_line(bytes),
+                    fields: http::text(Reader(bytes).line()),
                     ..transport("stream")
                 });
                 bytes = &bytes[memchr::memmem::find(bytes, b"\r\n\r\n")? + 4..];
@@ -148,10 +149,6 @@ fn has(bytes: &[u8], text: &str) -> bool {
     memchr::memmem::find(bytes, text.as_bytes()).is_some()
 }
 
-fn first_line(http: &[u8]) -> String {
-    http::text(Reader(http).line())
-}
-
 fn unread(bytes: usize) -> Described {
     Described {
         kind: "data".into(),
@@ -176,10 +173,6 @@ impl ProtocolVisitor for Frame<'_> {
     fn visit<P: Protocol>(self) -> Self::Output {
         Some(P::describe(&P::Message::from_bytes(self.0).ok()?))
     }
-}
-
-pub(crate) fn begins_http(bytes: &[u8]) -> bool {
-    http::starts(bytes)
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::secrets::{mentions, names_secret};
-use super::{Exchange, FRAGMENT, LOGIN, Reader, content, error, signed, statement, value};
+use super::{Exchange, FRAGMENT, LOGIN, Reader, content, error, lines_or, signed, statement, value};
 
 const REQUESTS: &[u8] = b"BCDEFHPQSXcdfp";
 const REPLIES: &[u8] = b"123ACDEGHIKNRSTVWZcdnstv";
@@ -126,8 +126,7 @@ pub(super) fn texts(earlier: &[Exchange], now: Exchange) -> [String; 2] {
     let request = match now[0] {
         [0, 0, _, _, 4, 210, 22, 46, ..] => "(cancel)".into(),
         bytes if starts(bytes) => LOGIN.into(),
-        _ if lines.is_empty() => other.into(),
-        _ => lines.join("\n"),
+        _ => lines_or(&lines, other),
     };
     columns.resize(known, Vec::new());
     [request, reply(now[1], &columns, secret)]
@@ -188,11 +187,7 @@ fn reply(bytes: &[u8], columns: &[Vec<u64>], mut secret: bool) -> String {
         }
     }
     lines.extend(rows.strip_prefix(' ').map(String::from));
-    if lines.is_empty() {
-        other.into()
-    } else {
-        lines.join("\n")
-    }
+    lines_or(&lines, other)
 }
 
 fn list(body: &mut Reader, width: u64) -> Vec<u64> {
