@@ -5,7 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
+use std::sync::LazyLock;
 
+use clap::{Args as _, FromArgMatches as _};
 use partita_checker::sql::TestCase;
 use partita_generator::faults::PlannedFault;
 use partita_nemesis::crash_points::CrashPoints;
@@ -17,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use super::option_values::{
     self, KEY_COUNTS, RANDOM, READ_PERCENTS, TXN_LENGTHS, USUAL, WRITES_PER_KEY, or_unset, program,
 };
-use super::{AttachedNode, DrawnByTestCases, ScheduleTable, Step, ValueSize, nemesis_syntax};
+use super::{AttachedNode, DrawnByTestCases, FaultStep, ScheduleTable, Step, ValueSize, nemesis_syntax};
 use crate::registry::consistency::Consistency;
 use crate::text::units;
 use crate::verdict::groups::known::Suppression;
@@ -70,11 +72,9 @@ pub(crate) struct RunRequest {
     pub(crate) attach: Vec<AttachedNode>,
     /// The image of Partita from which agents join those containers [default: partita; for pods, none]
     #[arg(long, value_name = "IMAGE")]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) agent_image: Option<String>,
     /// The context of docker or kubectl that they are in [default: the current one]
     #[arg(long, value_name = "NAME")]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) context: Option<String>,
     /// Spread the nodes of the cluster over these machines, by ssh: one on each, unless --nodes is given. Partita copies
     /// itself there; the system under test must be installed
@@ -109,7 +109,6 @@ pub(crate) struct RunRequest {
     pub(crate) workload: Option<String>,
     /// The model to check against (see `partita list models`), or the path of a script [default: the workload's]
     #[arg(long)]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) model: Option<String>,
     /// The most reads and writes in a transaction [default: 4]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(TXN_LENGTHS))]
@@ -122,11 +121,9 @@ pub(crate) struct RunRequest {
     pub(crate) key_skew: Option<f64>,
     /// How many keys are in use at a time [default: 10]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(KEY_COUNTS))]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) key_count: Option<u32>,
     /// After how many writes a key is replaced by a new one [default: 64]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(WRITES_PER_KEY))]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) max_writes_per_key: Option<u32>,
     /// For registers on a cluster: the most keys that are written once and then only read, which shows lost data
     #[arg(long, value_name = "COUNT", default_value_t = COLD_KEYS)]
@@ -136,7 +133,6 @@ pub(crate) struct RunRequest {
     /// Pad values to this size, such as 4KiB, or to sizes in a range, such as 100B..64KiB; from 32B to 1MiB. Reads verify the
     /// padding [default: small integers]
     #[arg(long, value_name = "SIZE")]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) value_size: Option<ValueSize>,
     /// A value for a variable of the definition [default: its first]. For one that changes, repeat it: the starts of a node take
     /// the values in turn
@@ -145,20 +141,16 @@ pub(crate) struct RunRequest {
     pub(crate) variables: Vec<String>,
     /// For sql: a file that adds templates of statements and tables, or leaves some out
     #[arg(long, value_name = "FILE")]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) forms: Option<PathBuf>,
     /// For broadcast: the topology that nodes are given [default: grid]
     #[arg(long, value_parser = partita_targets::TOPOLOGIES)]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) topology: Option<String>,
     /// How many operations of each function that was called must end ok for a pass [default: 20, of every function]
     #[arg(long, value_name = "COUNT")]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) min_ok: Option<u32>,
     /// The level that decides the verdict: linearizable, sequential, eventual, or an isolation level for transactions (see
     /// `partita list levels`) [default: the workload's, mostly linearizable or strict-serializable]
     #[arg(long, value_name = "LEVEL")]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) consistency: Option<Consistency>,
     /// Read consistency: linearizable, or local to the node asked
     #[arg(long, value_enum, default_value_t)]
@@ -166,7 +158,6 @@ pub(crate) struct RunRequest {
     /// The isolation level that clients ask a database for, such as repeatable-read; --consistency is what is checked
     /// [default: depends on the target]
     #[arg(long, value_name = "LEVEL")]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) isolation: Option<String>,
     /// A file with `[[schedule]]` tables, which say which faults are injected when. Replaces --nemesis
     #[arg(
@@ -191,7 +182,6 @@ pub(crate) struct RunRequest {
     /// Mean time from one fault to the next; their lengths are in proportion. 2s suits a system that elects within a second
     /// [default: adapts to the speed of the system, such as how long its elections take]
     #[arg(long = "nemesis-interval", value_name = "TIME", conflicts_with = "schedule", value_parser = units::milliseconds)]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) nemesis_interval_ms: Option<u64>,
     /// How long clients work [default: 30s, and up to 2m if the system needs that for the same faults]
     #[arg(long = "time-limit", value_name = "TIME", default_value = USUAL, hide_default_value = true, value_parser = or_unset(USUAL, units::milliseconds))]
@@ -263,19 +253,16 @@ pub(crate) struct RunRequest {
     pub(crate) seed: Unsettable<u64>,
     /// In virtual time: the only requests of the load, each by its client and its millisecond. `shrink` lists them.
     #[arg(skip)]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) requests: Option<Vec<(u32, u64)>>,
     /// With test cases: the steps of the only one. A run lists those of the test case that went wrong.
     #[arg(skip)]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) steps: Option<Vec<Step>>,
     /// What the file `forms` held when the plan was made.
     #[arg(skip)]
-    #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) forms_text: Option<String>,
     /// With `sql`: the only test case. A run lists that of its first violation.
     #[arg(skip)]
-    #[serde(rename = "sql_life", skip_serializing_if = "Option::is_none")]
+    #[serde(rename = "sql_life")]
     pub(crate) sql_test_case: Option<TestCase>,
     /// With `sql`: the violations at which the run does not stop. A hunt lists them.
     #[arg(skip)]
@@ -291,7 +278,7 @@ pub(crate) struct RunRequest {
     pub(crate) drawn_by_test_cases: DrawnByTestCases,
     /// In virtual time, a run lists the steps here instead, since it repeats only with the test cases before. They have no effect on a run.
     #[arg(skip)]
-    #[serde(rename = "failed_life", skip_serializing_if = "Option::is_none")]
+    #[serde(rename = "failed_life")]
     pub(crate) failed_test_case: Option<Vec<Step>>,
     /// In virtual time: what earlier runs of a hunt have counted. The search of crash points goes on from there.
     #[arg(skip)]
@@ -314,73 +301,13 @@ pub(crate) struct RunRequest {
 impl Default for RunRequest {
     /// What `partita run` alone asks for.
     fn default() -> RunRequest {
-        RunRequest {
-            format: FORMAT,
-            target: "raft".to_owned(),
-            attach: Vec::new(),
-            agent_image: None,
-            context: None,
-            hosts: Vec::new(),
-            nodes: None,
-            node_names: Vec::new(),
-            node_args: Vec::new(),
-            latency_ms: 0,
-            latency_dist: LatencyDistribution::default(),
-            virtual_time: false,
-            workload: None,
-            model: None,
-            txn_length: None,
-            read_percent: None,
-            key_skew: None,
-            key_count: None,
-            max_writes_per_key: None,
-            cold_keys: COLD_KEYS,
-            value_size: None,
-            variables: Vec::new(),
-            topology: None,
-            min_ok: None,
-            consistency: None,
-            reads: Reads::default(),
-            isolation: None,
-            schedule_file: None,
-            nemesis: vec![nemesis_syntax::DEFAULT.to_owned()],
-            nemesis_flip_flop: false,
-            nemesis_interval_ms: None,
-            time_limit_ms: None,
-            concurrency: None,
-            rate: None,
-            operation_timeout_ms: None,
-            network: "auto".to_owned(),
-            tcp: TcpChoice::default(),
-            defect: None,
-            snapshot_entries: None,
-            lease_reads: false,
-            invariants: false,
-            binary: None,
-            binary_b: None,
-            availability: None,
-            max_msgs_per_op: None,
-            max_outage_ms: None,
-            max_median_latency_ms: None,
-            max_stable_latency_ms: None,
-            checker_time_ms: 60_000,
-            checker_memory_bytes: 4 << 30,
-            on_violation: OnViolation::default(),
-            seed: None,
-            requests: None,
-            steps: None,
-            forms: None,
-            forms_text: None,
-            sql_test_case: None,
-            known: Vec::new(),
-            drawn_by_test_cases: DrawnByTestCases::default(),
-            without_calls: BTreeSet::new(),
-            failed_test_case: None,
-            crash_points: CrashPoints::default(),
-            left_out: BTreeMap::new(),
-            schedule: Vec::new(),
-            faults: Vec::new(),
-        }
+        static DEFAULT: LazyLock<RunRequest> = LazyLock::new(|| {
+            let matches = RunRequest::augment_args(clap::Command::new("run")).try_get_matches_from(["run"]);
+            matches
+                .and_then(|it| RunRequest::from_arg_matches(&it))
+                .expect("no option is required")
+        });
+        DEFAULT.clone()
     }
 }
 
@@ -388,6 +315,11 @@ impl RunRequest {
     /// The steps of its only test case, or of the one that went wrong.
     pub(crate) fn test_case(&self) -> Option<&[Step]> {
         self.steps.as_deref().or(self.failed_test_case.as_deref())
+    }
+
+    /// The faults among its steps.
+    pub(crate) fn fault_steps(&self) -> impl DoubleEndedIterator<Item = &FaultStep> {
+        self.steps.iter().flatten().filter_map(Step::fault)
     }
 
     /// Asks only for the test case that went wrong, if it lists one among others.

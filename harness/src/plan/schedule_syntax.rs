@@ -92,31 +92,17 @@ pub(crate) struct ScheduleTable {
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) order: TableOrder,
     /// When the first begins, in milliseconds since the load began.
-    #[serde(
-        default,
-        skip_serializing_if = "Option::is_none",
-        deserialize_with = "milliseconds"
-    )]
+    #[serde(default, deserialize_with = "milliseconds")]
     pub(super) at_ms: Option<u64>,
     /// The time from the beginning of one to that of the next; without it, each is injected once.
-    #[serde(
-        default,
-        skip_serializing_if = "Option::is_none",
-        deserialize_with = "milliseconds"
-    )]
+    #[serde(default, deserialize_with = "milliseconds")]
     pub(super) every_ms: Option<u64>,
     /// When the last has ended; by default the end of the load.
-    #[serde(
-        default,
-        skip_serializing_if = "Option::is_none",
-        deserialize_with = "milliseconds"
-    )]
+    #[serde(default, deserialize_with = "milliseconds")]
     pub(super) until_ms: Option<u64>,
     /// How long each lasts.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) for_ms: Option<Length>,
     /// The condition that each waits for when its time has come.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) when: Option<Condition>,
     /// Settings that are not left to the seed. Every fault of the track must have them.
     #[serde(default, skip_serializing_if = "Settings::is_empty")]

@@ -55,6 +55,11 @@ impl Step {
         Step::Call(ordered_map::written(REOPEN, &Value::Null))
     }
 
+    pub(crate) fn fault(&self) -> Option<&FaultStep> {
+        let Step::Fault(step) = self else { return None };
+        Some(step)
+    }
+
     /// Whether it is a fault that waits for a call to the disk.
     pub(crate) fn is_aimed(&self) -> bool {
         matches!(self, Step::Fault(it) if failpoints::of(&it.fault, &it.settings).is_some())
@@ -179,9 +184,7 @@ impl Plan {
         }
         let asked = self.asked();
         let is_used = |fault: &&dyn Fault| match &self.steps {
-            Some(steps) => steps
-                .iter()
-                .any(|step| matches!(step, Step::Fault(it) if it.fault == fault.name())),
+            Some(_) => self.fault_steps().any(|it| it.fault == fault.name()),
             None => self.has_test_cases() && asked.iter().any(|(name, _)| *name == fault.name()),
         };
         fault::all()
