@@ -137,7 +137,7 @@ fn select(attached: &mut Vec<AttachedNode>, context: Option<&str>) -> anyhow::Re
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{asked, refused};
+    use super::super::tests::{asked, read_back, refused};
     use super::*;
 
     const THREE: &str = "etcd --attach n1=127.0.0.1:2379,db-2=127.0.0.1:2479,n3=[::1]:2579";
@@ -147,9 +147,8 @@ mod tests {
         let plan = asked(THREE).unwrap();
         assert_eq!(plan.nodes, ["n1", "db-2", "n3"]);
         assert!(plan.faults.is_empty() && plan.nemesis.is_empty() && plan.left_out.is_empty());
-        let text = toml::to_string(&plan).unwrap();
+        let text = read_back(&plan);
         assert!(text.contains("\"db-2=127.0.0.1:2479\""), "{text}");
-        assert_eq!(toml::from_str::<RunRequest>(&text).unwrap(), plan.to_request());
         let command = plan.command(std::path::Path::new("plan.toml"));
         assert_eq!(
             command,
@@ -177,10 +176,7 @@ mod tests {
             plan.left_out["power-cut"].to_string().contains("did not start")
                 && !plan.left_out.contains_key("loss")
         );
-        assert_eq!(
-            toml::from_str::<RunRequest>(&toml::to_string(&plan).unwrap()).unwrap(),
-            plan.to_request()
-        );
+        read_back(&plan);
         assert_eq!(
             plan.command(std::path::Path::new("plan.toml")),
             "partita run etcd --attach n1=pod:db/a,n2=pod:db/b:2379,n3=pod:db/c --agent-image lab/partita \

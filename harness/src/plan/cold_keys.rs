@@ -42,17 +42,11 @@ impl Plan {
 mod tests {
     use super::*;
     use crate::plan::RunRequest;
+    use crate::plan::tests::asked;
 
     #[test]
     fn a_stored_plan_keeps_its_load() {
-        let new = toml::to_string(
-            &Plan::new(RunRequest {
-                seed: Some(1),
-                ..RunRequest::default()
-            })
-            .unwrap(),
-        )
-        .unwrap();
+        let new = toml::to_string(&asked("raft").unwrap()).unwrap();
         let read = |text: &str| Plan::of(RunRequest::parse_file(text).unwrap()).unwrap();
         assert_eq!(read(&new).most_cold_keys(), Some(1_000));
         let old = read(&new.replace("cold_keys = 1000\n", ""));

@@ -23,10 +23,19 @@ pub(crate) fn with_word(settings: &Settings, name: &str, word: String) -> Settin
     others.chain([(name, Value::Text(word))]).collect()
 }
 
+/// Those of these settings whose names are to be kept.
+pub(crate) fn only(settings: &Settings, keeps: impl Fn(&str) -> bool) -> Settings {
+    let kept = settings.iter().filter(|(name, _)| keeps(name));
+    kept.map(|(name, value)| (name, value.clone())).collect()
+}
+
+pub(crate) fn fails_a_call(name: &str) -> bool {
+    fault::find(name).is_some_and(|it| fault::roles(it).contains(&FaultRole::FailedCall))
+}
+
 /// The failpoint that this fault waits for with these settings. One that fails a call always has one.
 pub(crate) fn of(name: &str, settings: &Settings) -> Option<Failpoint> {
-    let fails_a_call = fault::find(name).is_some_and(|it| fault::roles(it).contains(&FaultRole::FailedCall));
-    Failpoint::of(settings).or(fails_a_call.then(Failpoint::any_crash_point))
+    Failpoint::of(settings).or(fails_a_call(name).then(Failpoint::any_crash_point))
 }
 
 /// Whether the run chooses the call at which this fault strikes.
@@ -44,8 +53,8 @@ pub(super) fn aim(seed: u64, schedule: &mut [PlannedFault], faults: &[&'static d
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::tests::{asked, scheduled};
-    use crate::plan::{Plan, RunRequest};
+    use crate::plan::Plan;
+    use crate::plan::tests::{asked, read_back, scheduled};
 
     #[test]
     fn only_the_set_aims_outages_and_its_plan_can_be_read_again() {
@@ -65,8 +74,7 @@ mod tests {
             assert!(aimed(&plan).iter().any(|failpoint| failpoint.cause() == cause));
         }
         assert!(plan.disk_faults().contains("kill"));
-        let text = toml::to_string(&plan).unwrap();
-        assert_eq!(toml::from_str::<RunRequest>(&text).unwrap(), plan.to_request());
+        read_back(&plan);
     }
 
     #[test]
@@ -77,8 +85,7 @@ mod tests {
             Failpoint::of(&plan.faults[0].settings),
             "after fsync 2 of *.wal".parse().ok()
         );
-        let text = toml::to_string(&plan).unwrap();
-        assert_eq!(toml::from_str::<RunRequest>(&text).unwrap(), plan.to_request());
+        read_back(&plan);
         for (target, when, expected) in [
             ("raft", "after sync", "expected a call: write, fsync"),
             ("nats", "after fsync during snapshot", "has no known call"),

@@ -58,18 +58,14 @@ pub(super) fn aim(
 
 #[cfg(test)]
 mod tests {
-    use std::collections::BTreeSet;
-
-    use crate::plan::tests::{asked, refused};
+    use crate::plan::tests::{Definition, asked, refused, shapes};
     use crate::plan::{Plan, RunRequest};
 
     #[test]
     fn a_fault_is_aimed_at_a_role_in_the_shapes_that_fit_its_nodes() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("kv.toml");
         let text = "[node]\ncommand = \"kv\"\n[client]\ncommand = \"c\"\n[role.controller]\nnodes = 1\n[role.broker]\n";
-        std::fs::write(&path, text).unwrap();
-        let line = |rest: &str| format!("{} --time-limit 120s {rest}", path.display());
+        let store = Definition::new(text);
+        let line = |rest: &str| format!("{} --time-limit 120s {rest}", store.path());
         for (nemesis, expected) in [
             (
                 "kill@controller",
@@ -82,8 +78,7 @@ mod tests {
             ("partition:isolate-one@controller", "isolate-one@controller"),
         ] {
             let plan = asked(&line(&format!("--nemesis {nemesis}"))).unwrap();
-            let shapes = BTreeSet::from_iter(plan.faults.iter().map(|fault| fault.shape.as_str()));
-            assert_eq!(Vec::from_iter(shapes).join(" "), expected);
+            assert_eq!(Vec::from_iter(shapes(&plan)).join(" "), expected);
             assert_eq!(plan.no_time(), None);
             let stored = RunRequest::parse_file(&toml::to_string(&plan).unwrap()).unwrap();
             assert_eq!(Plan::of(stored).unwrap(), plan);

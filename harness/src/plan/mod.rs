@@ -312,12 +312,7 @@ impl Plan {
         if options.schedule.is_empty() {
             options.nemesis.retain(|name| name != nemesis_syntax::NONE);
         } else {
-            options.nemesis = options
-                .schedule
-                .iter()
-                .flat_map(ScheduleTable::faults)
-                .cloned()
-                .collect();
+            options.nemesis = options.schedule.iter().flat_map(|it| it.faults.clone()).collect();
         }
         Ok(self)
     }

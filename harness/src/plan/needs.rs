@@ -5,15 +5,15 @@
 use partita_generator::Op;
 use partita_generator::failpoints::THEN;
 use partita_generator::milestone::Milestone;
-use partita_generator::possible_fault::FaultRole;
 use partita_generator::settings::Settings;
 use partita_history::Value;
 use partita_history::ordered_map::{MAINTAIN, REOPEN, SPACE, argument};
 use partita_nemesis::fault::{self, Failpoint};
 use partita_workloads::ordered_map::{is_on_map, keyed};
 
+use super::failpoints::fails_a_call;
 use super::{FaultStep, Plan, RunRequest, Step, failpoints, nemesis_syntax, variables};
-use crate::verdict::groups::trigger::{Need, STOP, Trigger, with_milder, without_milder};
+use crate::verdict::groups::trigger::{Need, STOP, Trigger, with_milder, with_milder_faults, without_milder};
 
 impl Plan {
     /// The functions of its object that the load may call.
@@ -80,10 +80,7 @@ impl Plan {
     pub(crate) fn widest_trigger(&self) -> Trigger {
         let mut trigger = Trigger::from_iter(self.optional_calls().into_iter().map(Need::Call));
         let steps = || self.steps.iter().flatten();
-        let in_steps = steps().filter_map(|step| match step {
-            Step::Fault(it) => Some((&it.fault, &it.settings)),
-            Step::Call(_) => None,
-        });
+        let in_steps = self.fault_steps().map(|it| (&it.fault, &it.settings));
         for (name, settings) in in_steps.chain(self.faults.iter().map(|it| (&it.fault, &it.settings))) {
             let cause = Failpoint::of(settings).and_then(|it| it.cause().map(str::to_owned));
             let names = [Some(name.as_str()), settings.text(THEN), cause.as_deref()];
@@ -244,52 +241,30 @@ impl Plan {
                     .and_then(Failpoint::cause)
                     .is_none_or(is_allowed)
         };
-        let with = |keeps: &dyn Fn(&str) -> bool| {
-            let kept = settings.iter().filter(|(name, _)| keeps(name));
-            kept.map(|(name, value)| (name, value.clone())).collect()
-        };
         if is_allowed(name) && (is_aimed(name) || !fails_a_call(name)) {
+            // Without the setting, it ends with a kill.
             let then = settings
                 .text(THEN)
-                .into_iter()
-                .flat_map(|it| Need::Fault(it.into()).and_milder());
-            // Without the setting, it ends with a kill.
-            let then = then.filter_map(|need| match need {
-                Need::Fault(it) if is_allowed(&it) => Some(it),
-                _ => None,
-            });
-            let is_kept = |it: &String| {
-                Some(&**it) == settings.text(THEN) || fault::find(it).is_some_and(|it| it.facts().needs_disks)
+                .and_then(|it| with_milder_faults(it).find(|it| is_allowed(it)));
+            let is_kept = |it: &&str| {
+                Some(*it) == settings.text(THEN) || fault::find(it).is_some_and(|it| it.facts().needs_disks)
             };
-            let kept: Settings = with(&|it| it != THEN && (it != Failpoint::SETTING || is_aimed(name)));
-            return Some(match then.take(1).find(is_kept) {
-                Some(then) => (name.into(), failpoints::with_word(&kept, THEN, then)),
+            let kept = failpoints::only(settings, |it| {
+                it != THEN && (it != Failpoint::SETTING || is_aimed(name))
+            });
+            return Some(match then.filter(is_kept) {
+                Some(then) => (name.into(), failpoints::with_word(&kept, THEN, then.into())),
                 None => (name.into(), kept),
             });
         }
         // A store that exits at a failed call has crashed there, whatever restarts it.
-        let mut milder = Need::Fault(
-            settings
-                .text(THEN)
-                .filter(|it| *it != STOP)
-                .unwrap_or(name)
-                .into(),
-        )
-        .and_milder();
-        let milder = milder.find_map(|need| match need {
-            Need::Fault(it) if it != name && is_allowed(&it) && self.may_replace(name, &it) => Some(it),
-            _ => None,
-        })?;
-        let takes_failpoint = milder != STOP && is_aimed(&milder);
-        Some((
-            milder,
-            with(&|name| name == Milestone::SETTING || name == Failpoint::SETTING && takes_failpoint),
-        ))
+        let harshest = settings.text(THEN).filter(|it| *it != STOP).unwrap_or(name);
+        let milder = with_milder_faults(harshest)
+            .find(|&it| it != name && is_allowed(it) && self.may_replace(name, it))?;
+        let takes_failpoint = milder != STOP && is_aimed(milder);
+        let keeps = |name: &str| name == Milestone::SETTING || name == Failpoint::SETTING && takes_failpoint;
+        Some((milder.into(), failpoints::only(settings, keeps)))
     }
-}
-
-fn fails_a_call(name: &str) -> bool {
-    fault::find(name).is_some_and(|it| fault::roles(it).contains(&FaultRole::FailedCall))
 }
 
 /// Where a fault strikes. A crash after one call leaves what a crash before the next does, so only its file counts.
@@ -366,7 +341,7 @@ fn plainer_calls(op: &Op, has_call: &dyn Fn(&str) -> bool) -> Vec<Step> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::tests::asked;
+    use crate::plan::tests::Definition;
     use crate::verdict::groups::tests::trigger;
 
     #[test]
@@ -387,11 +362,8 @@ mod tests {
     #[test]
     fn no_fault_gives_way_to_one_that_the_system_does_not_promise_to_survive() {
         let left = |without: &str| {
-            let folder = tempfile::tempdir().unwrap();
-            let file = folder.path().join("store.toml");
-            let definition = crate::plan::tests::DEFINITION;
-            std::fs::write(&file, format!("{definition}\n[run]\nwithout_faults = {without}")).unwrap();
-            let plan = asked(&format!("{} --nemesis kill", file.display())).unwrap();
+            let store = Definition::with(&format!("[run]\nwithout_faults = {without}"));
+            let plan = store.asked("--nemesis kill").unwrap();
             let mut request = plan.to_request();
             plan.keep_only(&mut request, &trigger("restart"));
             Plan::of(request).unwrap().widest_trigger()

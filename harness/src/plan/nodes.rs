@@ -158,7 +158,7 @@ impl Plan {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{asked, refused};
+    use super::super::tests::{Definition, asked, refused};
     use super::*;
 
     #[test]
@@ -180,12 +180,10 @@ mod tests {
 
     #[test]
     fn a_definition_has_at_least_the_nodes_that_it_states() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("db.toml").display().to_string();
         let text = "node.command = 'db'\ncluster.least_nodes = 7\nordered-map = { put = { post = '/{key}/{value}' }, scan.get = '/' }";
-        std::fs::write(&file, text).unwrap();
-        assert_eq!(asked(&file).unwrap().nodes.len(), 7);
-        let error = refused(&format!("{file} --nodes 6"));
+        let store = Definition::new(text);
+        assert_eq!(store.asked("").unwrap().nodes.len(), 7);
+        let error = refused(&format!("{} --nodes 6", store.path()));
         assert!(error.contains("needs at least 7 nodes, not 6"), "{error}");
     }
 

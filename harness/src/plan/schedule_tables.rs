@@ -101,11 +101,6 @@ pub(super) fn draw(
 }
 
 impl ScheduleTable {
-    /// The faults as they are listed.
-    pub(super) fn faults(&self) -> &[String] {
-        &self.faults
-    }
-
     /// The track that faults are drawn from, and the names of its faults.
     fn resolve(
         &self,
@@ -213,7 +208,7 @@ mod tests {
 
     use super::*;
     use crate::plan::Plan;
-    use crate::plan::tests::{asked, scheduled};
+    use crate::plan::tests::{asked, read_back, scheduled};
 
     fn plan(text: &str) -> anyhow::Result<Plan> {
         scheduled("raft", text)
@@ -248,8 +243,7 @@ mod tests {
         }
         assert_eq!(plan.nemesis, ["partition:halves", "kill:leader", "pause:n2"]);
         assert_eq!(plan.asked().len(), 3);
-        let text = toml::to_string(&plan).unwrap();
-        assert_eq!(toml::from_str::<RunRequest>(&text).unwrap(), plan.to_request());
+        let text = read_back(&plan);
         // A plan is a file with tables, too.
         assert_eq!(ScheduleTable::parse(&text).unwrap(), plan.schedule);
     }
@@ -398,32 +392,6 @@ mod tests {
             let drawn = asked(&line);
             assert!(drawn.unwrap().faults.len() <= FAULTS_MAX, "{fault}");
         }
-    }
-
-    /// `schedules/PROTOCOL/DEFECT.toml`: each must say how it is run, and fit into that run.
-    #[test]
-    fn the_schedules_that_come_with_us_are_of_defects_and_can_be_carried_out() {
-        let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("schedules");
-        let mut files = 0;
-        for protocol in std::fs::read_dir(&folder).unwrap() {
-            for file in std::fs::read_dir(protocol.unwrap().path()).unwrap() {
-                let file = file.unwrap().path();
-                let text = std::fs::read_to_string(&file).unwrap();
-                let name = |path: &Path| path.file_stem().unwrap().to_str().unwrap().to_owned();
-                let (protocol, defect) = (name(file.parent().unwrap()), name(&file));
-                let said = format!("# partita run {protocol} --defect {defect} ");
-                assert!(text.contains(&said), "{} has no line {said}", file.display());
-                let line = text.lines().find_map(|line| line.strip_prefix("# partita run "));
-                // The command names the file as it is called in the repository.
-                let line = line
-                    .unwrap()
-                    .replace("harness/schedules", folder.to_str().unwrap());
-                let plan = asked(&line);
-                assert!(!plan.unwrap().faults.is_empty(), "{}", file.display());
-                files += 1;
-            }
-        }
-        assert!(files > 0);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use partita_generator::settings::{Settings, Value};
 use partita_nemesis::fault;
 
 use super::{Plan, RunRequest, Step, failpoints};
-use crate::verdict::groups::trigger::Need;
+use crate::verdict::groups::trigger::with_milder_faults;
 
 /// The setting by which a fault does without the strict disks that it usually needs.
 const RULES: &str = "rules";
@@ -20,9 +20,7 @@ impl Plan {
     /// Whether its disks must promise only what POSIX does.
     pub(crate) fn has_strict_disks(&self) -> bool {
         let in_test_cases = match &self.steps {
-            Some(steps) => steps
-                .iter()
-                .any(|step| matches!(step, Step::Fault(it) if is_strict(&it.fault, &it.settings))),
+            Some(_) => self.fault_steps().any(|it| is_strict(&it.fault, &it.settings)),
             None => self
                 .test_case_faults()
                 .iter()
@@ -45,16 +43,12 @@ impl RunRequest {
             .map(|it| (&mut it.fault, &mut it.settings, &mut it.seed));
         for (name, settings, seed) in in_steps.chain(planned).filter(|it| is_strict(it.0, it.1)) {
             let mut rules = None;
-            let then = settings.text(THEN).map(str::to_owned);
-            match Need::Fault(then.clone().unwrap_or_else(|| name.clone()))
-                .and_milder()
-                .nth(1)
-            {
+            let then = settings.text(THEN);
+            let milder = with_milder_faults(then.unwrap_or(name)).nth(1).map(str::to_owned);
+            match milder {
                 // The cut after a failed call has no rules of its own.
-                Some(Need::Fault(milder)) if then.is_some() => {
-                    *settings = failpoints::with_word(settings, THEN, milder)
-                }
-                Some(Need::Fault(milder)) if variation == 0 => *name = milder,
+                Some(milder) if then.is_some() => *settings = failpoints::with_word(settings, THEN, milder),
+                Some(milder) if variation == 0 => *name = milder,
                 _ => rules = Some((RULES, Value::Text(EXT4.into()))),
             }
             // In a test case, the lowest bits of a seed choose the restart that follows.

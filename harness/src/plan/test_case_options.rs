@@ -89,16 +89,13 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::plan::tests::{DEFINITION, asked};
+    use crate::plan::tests::Definition;
 
     #[test]
     fn a_test_case_draws_only_what_it_may() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("store.toml");
-        let variables = "[variables]\nmode = ['a', 'b', 'c']\nfixed = [1, 2]";
-        std::fs::write(&file, format!("{DEFINITION}\n{variables}")).unwrap();
+        let store = Definition::with("[variables]\nmode = ['a', 'b', 'c']\nfixed = [1, 2]");
         let options = "--variable mode=c --variable fixed=2 --value-size 32B..1KiB";
-        let mut plan = asked(&format!("{} {options}", file.display())).unwrap();
+        let mut plan = store.asked(options).unwrap();
         plan.drawn_by_test_cases = DrawnByTestCases {
             variables: vec!["mode=a".into(), "mode=b".into()],
             value_size: true,

@@ -24,12 +24,36 @@ pub(super) fn asked_where(line: &str, obstacle: Obstacle) -> anyhow::Result<Plan
 }
 
 /// A small definition, to which `[run]` can be added.
-pub(crate) const DEFINITION: &str = r#"
+const DEFINITION: &str = r#"
 summary = "a store"
 node.command = "store {address} {data}"
 register.read = { get = "/{key}" }
 register.write = { put = "/{key}", body = "{value}" }
 "#;
+
+/// A definition in a file. Plans read that again, so it must outlive their use.
+pub(crate) struct Definition(tempfile::TempDir);
+
+impl Definition {
+    pub(crate) fn new(text: &str) -> Definition {
+        let definition = Definition(tempfile::tempdir().unwrap());
+        std::fs::write(definition.path(), text).unwrap();
+        definition
+    }
+
+    /// [`DEFINITION`], and more.
+    pub(crate) fn with(more: &str) -> Definition {
+        Definition::new(&format!("{DEFINITION}\n{more}"))
+    }
+
+    pub(crate) fn path(&self) -> String {
+        self.0.path().join("store.toml").display().to_string()
+    }
+
+    pub(crate) fn asked(&self, options: &str) -> anyhow::Result<Plan> {
+        asked(&format!("{} {options}", self.path()))
+    }
+}
 
 /// What the words after `partita run` ask for.
 pub(crate) fn request(line: &str) -> anyhow::Result<RunRequest> {
@@ -55,13 +79,23 @@ pub(super) fn refused(line: &str) -> String {
     format!("{:#}", asked(line).unwrap_err())
 }
 
+/// Asserts that `plan.toml` holds all of a plan, and returns its text.
+pub(super) fn read_back(plan: &Plan) -> String {
+    let text = toml::to_string(plan).unwrap();
+    assert_eq!(toml::from_str::<RunRequest>(&text).unwrap(), plan.to_request());
+    text
+}
+
+pub(super) fn shapes(plan: &Plan) -> BTreeSet<&str> {
+    plan.faults.iter().map(|fault| fault.shape.as_str()).collect()
+}
+
 #[test]
 fn plans_are_read_back_from_toml() {
     let plan = plan("all");
     assert!(!plan.faults.is_empty());
     assert_file_is_documented(&plan);
-    let text = toml::to_string(&plan).unwrap();
-    assert_eq!(toml::from_str::<RunRequest>(&text).unwrap(), plan.to_request());
+    read_back(&plan);
 }
 
 fn assert_file_is_documented(plan: &Plan) {
@@ -161,8 +195,7 @@ fn options_that_the_target_does_not_have_are_refused() {
 #[test]
 fn a_shape_can_be_asked_for_by_name() {
     let plan = plan("kill:all,kill:leader");
-    let shapes: BTreeSet<_> = plan.faults.iter().map(|fault| fault.shape.as_str()).collect();
-    assert_eq!(shapes, ["all", "leader"].into());
+    assert_eq!(shapes(&plan), ["all", "leader"].into());
 }
 
 #[test]
@@ -198,13 +231,10 @@ fn a_value_that_is_given_holds_strictly_even_if_it_is_the_default() {
 
 #[test]
 fn a_definition_gives_defaults_and_the_command_line_beats_them() {
-    let folder = tempfile::tempdir().unwrap();
-    let with = |name: &str, run: &str, line: &str| {
-        let path = folder.path().join(name);
+    let with = |run: &str, line: &str| {
         let calls = "read = { get = \"/{key}\" }\nwrite = { put = \"/{key}\", body = \"{value}\" }";
         let text = format!("[run]\n{run}\n[node]\ncommand = \"true\"\n[register]\n{calls}\n");
-        std::fs::write(&path, text).unwrap();
-        asked(&format!("{} {line}", path.display()))
+        Definition::new(&text).asked(line)
     };
     let run = "nodes = 3\nrate = 50\nconcurrency = 6\ntime_limit = \"1m\"\noperation-timeout = \"3s\"\n\
                nemesis_interval = \"8s\"";
@@ -219,17 +249,20 @@ fn a_definition_gives_defaults_and_the_command_line_beats_them() {
         )
     };
     assert_eq!(
-        values(with("a.toml", run, "").unwrap()),
+        values(with(run, "").unwrap()),
         (3, 50.0, 6, [60_000, 3_000], Some(8_000))
     );
     let line =
         "--nodes 5 --rate 500 --concurrency 10 --time-limit 30s --operation-timeout 1s --nemesis-interval 2s";
     assert_eq!(
-        values(with("b.toml", run, line).unwrap()),
+        values(with(run, line).unwrap()),
         (5, 500.0, 10, [30_000, 1_000], Some(2_000))
     );
-    let refusal = format!("{:#}", with("c.toml", "rate = 0", "").unwrap_err());
-    assert!(refusal.contains("c.toml:2: it must be more than 0"), "{refusal}");
+    let refusal = format!("{:#}", with("rate = 0", "").unwrap_err());
+    assert!(
+        refusal.contains("store.toml:2: it must be more than 0"),
+        "{refusal}"
+    );
 }
 
 #[test]
@@ -289,36 +322,31 @@ fn a_plan_with_other_faults_is_repeated_from_its_file() {
 
 #[test]
 fn the_default_workload_never_compacts_an_attached_cluster() {
-    let folder = tempfile::tempdir().unwrap();
-    let default = |name: &str, more: &str, options: &str| {
-        let file = folder.path().join(format!("{name}.toml"));
+    let default = |more: &str, options: &str| {
         let text = format!(
             "[node]\ncommand = 'store {{port}}'\n[client]\ncommand = 'client'\n\
              functions = {{ mvcc = ['put', 'delete', 'range', 'txn', 'compact', 'progress', 'cancel', {more}] }}"
         );
-        std::fs::write(&file, text).unwrap();
-        asked(&format!("{} --nemesis none {options}", file.display())).map(|plan| plan.workload.name())
+        let plan = Definition::new(&text).asked(&format!("--nemesis none {options}"));
+        plan.map(|plan| plan.workload.name())
     };
     let attach = "--attach n1=127.0.0.1:2379";
-    assert_eq!(default("a", "'watch', 'poll'", "").unwrap(), "watch");
-    assert_eq!(default("b", "'watch', 'poll'", attach).unwrap(), "plain-watch");
-    let refusal = default("c", "", attach).unwrap_err().to_string();
+    assert_eq!(default("'watch', 'poll'", "").unwrap(), "watch");
+    assert_eq!(default("'watch', 'poll'", attach).unwrap(), "plain-watch");
+    let refusal = default("", attach).unwrap_err().to_string();
     assert!(refusal.contains("name one, such as `revisions`"), "{refusal}");
-    default("d", "", &format!("{attach} --workload plain-revisions")).unwrap();
+    default("", &format!("{attach} --workload plain-revisions")).unwrap();
 }
 
 #[test]
 fn a_definition_keeps_its_own_fault_if_ours_of_that_name_is_newer() {
-    let folder = tempfile::tempdir().unwrap();
     let with_own = |name: &str| {
-        let file = folder.path().join(format!("{name}.toml"));
         let text = format!(
             "[node]\ncommand = 'store {{port}}'\n[client]\ncommand = 'client'\n\
              functions = {{ register = ['read', 'write'] }}\n\
              [fault.{name}]\ninject = 'true'\nheal = 'true'\nprobe = 'true'"
         );
-        std::fs::write(&file, text).unwrap();
-        asked(&format!("{} --nemesis {name}", file.display()))
+        Definition::new(&text).asked(&format!("--nemesis {name}"))
     };
     let plan = with_own("compact").unwrap();
     assert!(!plan.planned().next().unwrap().0.facts().needs_maintenance);

@@ -148,18 +148,13 @@ mod tests {
 
     use partita_generator::{Client, random};
 
-    use super::super::tests::asked;
+    use super::super::tests::{Definition, asked};
     use super::*;
 
     #[test]
     fn a_definition_may_give_the_default() {
-        let folder = tempfile::tempdir().unwrap();
-        let plan = |size: &str, options: &str| {
-            let file = folder.path().join(format!("{size}.toml"));
-            let definition = super::super::tests::DEFINITION;
-            std::fs::write(&file, format!("{definition}\n[run]\nvalue_size = '{size}'")).unwrap();
-            asked(&format!("{} {options}", file.display()))
-        };
+        let store = |size: &str| Definition::with(&format!("[run]\nvalue_size = '{size}'"));
+        let plan = |size: &str, options: &str| store(size).asked(options);
         let usual = plan("2KiB", "").unwrap();
         assert_eq!(usual.padding(), Some(Padding::new(2048, 2048)));
         assert_eq!(usual.shortest_request().value_size, None);

@@ -63,20 +63,18 @@ pub(super) fn targets(
 
 #[cfg(test)]
 mod tests {
-    use crate::plan::tests::{DEFINITION, asked};
+    use crate::plan::tests::{Definition, asked};
 
     #[test]
     fn only_a_variable_that_changes_takes_several_values() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("store.toml");
         let variables = "[variables]\nmode = ['a', 'b']\ncache = { values = [1, 64], changes = true }";
-        std::fs::write(&file, format!("{DEFINITION}\n{variables}")).unwrap();
-        let plan = |options: &str| asked(&format!("{} {options}", file.display()));
+        let store = Definition::with(variables);
+        let plan = |options: &str| store.asked(options);
         let changing = plan("--variable cache=64 --variable mode=c --variable cache=1").unwrap();
         assert_eq!(changing.later_targets.len(), 1);
         assert!(
             changing
-                .command(&file)
+                .command("plan.toml".as_ref())
                 .contains("--variable cache=64 --variable mode=c --variable cache=1")
         );
         for (options, expected) in [

@@ -67,10 +67,7 @@ impl Fix {
                 .filter(|_| plan.faults.len() <= shrink::FEW_FAULTS);
             Some((it.id, it.settings.text(Event::SETTING).or(failpoint)?.to_owned()))
         });
-        let steps = plan.steps.iter().flatten().filter_map(|it| match it {
-            crate::plan::Step::Fault(it) => Some(it.settings.text(Failpoint::SETTING)),
-            crate::plan::Step::Call(_) => None,
-        });
+        let steps = plan.fault_steps().map(|it| it.settings.text(Failpoint::SETTING));
         let (pinned, moment) = pinned
             .chain((0..).zip(steps).filter_map(|(id, it)| Some((id, it?.to_owned()))))
             .unzip();

@@ -1,8 +1,7 @@
 use std::collections::BTreeSet;
 
 use super::*;
-use crate::plan::RunRequest;
-use crate::plan::tests::{asked, asked_where, command};
+use crate::plan::tests::{asked, asked_where, command, read_back, shapes};
 
 fn ask(target: &str, nemesis: &[&str], obstacle: Obstacle) -> anyhow::Result<Plan> {
     let nemesis = nemesis.join(",");
@@ -85,8 +84,7 @@ fn what_this_machine_cannot_do_is_left_out_of_a_set_and_refused_by_name() {
         );
         assert!(!names(&plan).contains("power-cut") && !plan.asked().contains(&("power-cut", None)));
         assert_eq!(plan.nemesis, [set], "it is asked for as it was");
-        let text = toml::to_string(&plan).unwrap();
-        assert_eq!(toml::from_str::<RunRequest>(&text).unwrap(), plan.to_request());
+        read_back(&plan);
     }
     let error = refused(&["all", "power-cut:one"], no_fuse);
     assert_eq!(
@@ -144,8 +142,7 @@ fn sets_go_with_each_other_and_with_single_faults() {
 #[test]
 fn a_node_can_be_named_if_it_is_there() {
     let plan = ask("raft", &["kill:n5", "clock-skew:n1"], |_| None).unwrap();
-    let shapes: BTreeSet<_> = plan.faults.iter().map(|fault| fault.shape.as_str()).collect();
-    assert_eq!(shapes, BTreeSet::from(["n1", "n5"]));
+    assert_eq!(shapes(&plan), BTreeSet::from(["n1", "n5"]));
     let error = refused(&["kill:n6"], |_| None);
     assert!(
         error.starts_with("unknown shape of `kill` for 5 nodes `n6`; there are: one, ")
@@ -235,9 +232,10 @@ fn what_so_few_nodes_cannot_have_is_refused_with_the_reason_and_left_out_of_a_se
         let why = &of_one.left_out[fault].to_string();
         assert!(why.starts_with("it needs at least "), "{fault}: {why}");
     }
-    let delays = on("raft", 1, "delay").unwrap().faults.clone();
-    let shapes: BTreeSet<_> = delays.iter().map(|fault| fault.shape.as_str()).collect();
-    assert_eq!(shapes, BTreeSet::from(["all-clients"]));
+    assert_eq!(
+        shapes(&on("raft", 1, "delay").unwrap()),
+        BTreeSet::from(["all-clients"])
+    );
 }
 
 #[test]
@@ -265,8 +263,7 @@ fn a_comma_where_another_sign_was_meant_is_answered_with_that_sign() {
 #[test]
 fn links_named_by_hand_are_planned_as_they_are_and_unknown_nodes_are_refused() {
     let plan = ask("raft", &["partition:n1>n2+n3", "delay:clients<>n1"], |_| None).unwrap();
-    let shapes: BTreeSet<_> = plan.faults.iter().map(|fault| fault.shape.as_str()).collect();
-    assert_eq!(shapes, BTreeSet::from(["n1>n2+n3", "clients<>n1"]));
+    assert_eq!(shapes(&plan), BTreeSet::from(["n1>n2+n3", "clients<>n1"]));
     assert!(plan.sandbox_options().prefer_switch);
     let command = command(&plan);
     assert!(

@@ -18,12 +18,7 @@ fn settings_go_to_all_faults_of_a_table_and_change_nothing_else_of_the_plan() {
         .unwrap()
     };
     let (plain, set) = (of(""), of("settings = { percent = 20 }"));
-    let text = toml::to_string(&set).unwrap();
-    assert_eq!(
-        toml::from_str::<RunRequest>(&text).unwrap(),
-        set.to_request(),
-        "{text}"
-    );
+    let text = read_back(&set);
     assert_eq!(plan(&text).unwrap().schedule, set.schedule, "{text}");
     assert!(!toml::to_string(&plain).unwrap().contains("settings"));
     let percents = set.faults.iter().map(|fault| fault.settings.whole("percent"));

@@ -17,7 +17,7 @@ use crate::plan::{FaultStep, Plan, Step, failpoints, is_crash, is_step};
 use crate::registry::name_lookup;
 use crate::reproduce::starts::{self, Heir};
 use crate::run::clients::maintenance;
-use crate::verdict::groups::trigger::{Need, STOP};
+use crate::verdict::groups::trigger::{STOP, with_milder_faults};
 
 /// The test cases have so many of the last steps before the violation. A longer one would not shrink in time.
 const LENGTHS: [usize; 3] = [40, 160, 2_000];
@@ -166,15 +166,10 @@ fn faults(plan: &Plan, found: &Sighting, aim: Aim, restarts: &[u64]) -> Vec<(u64
         // A store that exits at a failed call has crashed there.
         let restart = planned.settings.text(THEN).filter(|_| !is_aimed);
         let fits = if is_aimed { is_step } else { is_crash };
-        let fault = Need::Fault(restart.unwrap_or(&planned.fault).into())
-            .and_milder()
-            .find_map(|need| match need {
-                Need::Fault(name) if name != planned.fault && !plan.may_replace(&planned.fault, &name) => {
-                    None
-                }
-                Need::Fault(name) if name == STOP || fault::find(&name).is_some_and(fits) => Some(name),
-                _ => None,
-            })?;
+        let fault = with_milder_faults(restart.unwrap_or(&planned.fault))
+            .filter(|&name| name == planned.fault || plan.may_replace(&planned.fault, name))
+            .find(|&name| name == STOP || fault::find(name).is_some_and(fits))?
+            .to_owned();
         let (at_ns, settings) = match Failpoint::of(&planned.settings).filter(|_| is_aimed) {
             _ if fault == STOP => return Some((between, Step::reopen())),
             Some(_) if aim == Aim::AsPlanned => (span.due_ms * MS, planned.settings.clone()),

@@ -40,14 +40,9 @@ pub(crate) fn events<'a>(
         let event = |kind, moment: Moment, value: &Value| OpEvent {
             index: moment.position.into(),
             time: moment.time,
-            process: operation.process,
-            kind,
-            f: operation.f.to_owned(),
             key: operation.key.cloned(),
-            value: value.clone(),
-            observed: None,
             node: operation.node.map(str::to_owned),
-            error: None,
+            ..OpEvent::new(operation.process, kind, operation.f, value.clone())
         };
         events.push(event(EventType::Invoke, operation.invoked, &input));
         if let Some(completed) = operation.completed {

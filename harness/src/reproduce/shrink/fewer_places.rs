@@ -5,12 +5,12 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use partita_generator::possible_fault::{ALL_FUNCTIONS, FUNCTIONS};
-use partita_generator::settings::Value;
 use partita_reports::hit::What;
 
 use super::guesses::Evidence;
 use super::plan_reductions::end_at;
 use super::search::Search;
+use crate::plan::failpoints;
 
 /// A try has so much more time than the last failure needed.
 const MARGIN_MS: u64 = 3_000;
@@ -80,14 +80,7 @@ impl Search<'_, '_> {
         lists.dedup();
         let end = self.evidence().sighting.certain_ms + MARGIN_MS;
         let plans = self.with_each(lists, |plan, names| {
-            let others = fault
-                .settings
-                .iter()
-                .filter(|it| it.0 != FUNCTIONS)
-                .map(|(name, value)| (name, value.clone()));
-            plan.faults[at].settings = others
-                .chain([(FUNCTIONS, Value::Text(names.join(", ")))])
-                .collect();
+            plan.faults[at].settings = failpoints::with_word(&fault.settings, FUNCTIONS, names.join(", "));
             end_at(plan, end);
         });
         self.improve("trying fewer functions", plans)

@@ -301,15 +301,8 @@ fn struck_elsewhere(test_case: &Plan, calls: &BTreeSet<String>) -> Vec<Plan> {
 }
 
 fn struck_on_same_file(test_case: &Plan) -> Vec<Plan> {
-    let place = test_case
-        .steps
-        .iter()
-        .flatten()
-        .rev()
-        .find_map(|step| match step {
-            Step::Fault(it) => Failpoint::of(&it.settings)?.call_and_files(),
-            Step::Call(_) => None,
-        });
+    let mut faults = test_case.fault_steps().rev();
+    let place = faults.find_map(|it| Failpoint::of(&it.settings)?.call_and_files());
     let points = place.iter().flat_map(|(call, files)| {
         (1..=CALLS_ON_FILE).map(move |number| format!("before {call} {number} of {files}"))
     });
@@ -328,6 +321,7 @@ fn struck_at(test_case: &Plan, failpoint: String) -> Option<Plan> {
 mod tests {
     use super::*;
     use crate::plan::RunRequest;
+    use crate::plan::tests::Definition;
     use crate::verdict::groups::show::listed;
 
     #[test]
@@ -344,8 +338,6 @@ mod tests {
 
     #[test]
     fn a_test_case_is_filled_and_emptied_in_each_way_that_its_store_offers() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("map.toml");
         let definition = r#"
             node.command = "true {address} {data}"
             run.nodes = 1
@@ -356,10 +348,10 @@ mod tests {
             delete = { post = "/delete/{key}" }
             delete-range = { post = "/delete/{from}/{to}" }
         "#;
-        std::fs::write(&file, definition).unwrap();
+        let store = Definition::new(definition);
         let steps = [r#"put("a", 1)"#, r#"maintain("flush")"#, r#"delete("a")"#];
         let test_case = Plan::of(RunRequest {
-            target: file.display().to_string(),
+            target: store.path(),
             workload: Some("short-lives".into()),
             nemesis: Vec::new(),
             steps: Some(steps.map(|it| Step::Call(it.into())).into()),

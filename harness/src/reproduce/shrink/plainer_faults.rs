@@ -9,9 +9,10 @@ use partita_nemesis::fault::{self, Failpoint};
 use super::plan_reductions::changed;
 use super::sighting::Sighting;
 use super::test_case_reductions::{restarts, steps};
+use crate::plan::failpoints::only;
 use crate::plan::{FaultStep, Plan, Step, failpoints, is_crash};
 use crate::reproduce::starts::{self, Heir};
-use crate::verdict::groups::trigger::{Need, STOP};
+use crate::verdict::groups::trigger::{STOP, with_milder_faults};
 
 /// If a fault may have struck in at most so many calls, a crash is tried after each.
 const PLACES_MAX: usize = 4;
@@ -21,20 +22,11 @@ const DOWN_MS: u64 = 100;
 /// The crashes that are a part of this fault, the mildest first. A failed call ends with one.
 fn milder_crashes(plan: &Plan, name: &str, settings: &Settings) -> Vec<&'static str> {
     let harshest = settings.text(THEN).filter(|it| *it != STOP).unwrap_or(name);
-    let crashes = Need::Fault(harshest.into())
-        .and_milder()
-        .filter_map(|need| match need {
-            Need::Fault(it) if it != name && plan.may_replace(name, &it) => fault::find(&it),
-            _ => None,
-        });
+    let milder = with_milder_faults(harshest).filter(|&it| it != name && plan.may_replace(name, it));
+    let crashes = milder.filter_map(fault::find);
     let mut crashes = Vec::from_iter(crashes.filter(|it| is_crash(*it)).map(|it| it.name()));
     crashes.reverse();
     crashes
-}
-
-fn only(settings: &Settings, keeps: impl Fn(&str) -> bool) -> Settings {
-    let kept = settings.iter().filter(|(name, _)| keeps(name));
-    kept.map(|(name, value)| (name, value.clone())).collect()
 }
 
 /// The test case with something in place of the fault at `at`, the plainest first: a clean reopen, a crash between two calls, a crash that
@@ -136,7 +128,7 @@ fn sooner(failpoint: &Failpoint) -> Vec<Failpoint> {
 /// The plan of clients with a crash in place of the failed call at `at`: where that was healed, or at its failpoint.
 pub(super) fn for_failed_call(plan: &Plan, found: &Sighting, at: usize) -> Vec<Plan> {
     let own = &plan.faults[at];
-    let fails_a_call = failpoints::of(&own.fault, &Settings::default()).is_some();
+    let fails_a_call = failpoints::fails_a_call(&own.fault);
     let Some(span) = found.faults.get(&own.id).filter(|_| fails_a_call) else {
         return Vec::new();
     };

@@ -20,7 +20,7 @@ use crate::verdict::groups::trigger::{Trigger, with_milder};
 /// What a run of a plan gives, by a random number below 1.
 type System<'a> = &'a dyn Fn(&Plan, f64) -> Tried;
 
-struct Fake<'a> {
+pub(super) struct Fake<'a> {
     system: System<'a>,
     jobs: usize,
     rng: RefCell<Random>,
@@ -33,7 +33,7 @@ struct Fake<'a> {
 }
 
 impl<'a> Fake<'a> {
-    fn new(system: System<'a>, jobs: usize, seed: u64) -> Fake<'a> {
+    pub(super) fn new(system: System<'a>, jobs: usize, seed: u64) -> Fake<'a> {
         Fake {
             system,
             jobs,
@@ -126,7 +126,7 @@ fn loss(plan: &Plan, needed: &[u64]) -> Option<Sighting> {
     })
 }
 
-fn fails(sighting: Option<Sighting>, is_lucky: bool) -> Tried {
+pub(super) fn fails(sighting: Option<Sighting>, is_lucky: bool) -> Tried {
     sighting.filter(|_| is_lucky).map_or(Tried::Passes, Tried::Fails)
 }
 

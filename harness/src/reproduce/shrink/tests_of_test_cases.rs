@@ -8,8 +8,9 @@ use rand::RngExt;
 use super::search::Search;
 use super::sighting::Sighting;
 use super::test_case_reductions::{steps, writes};
-use super::trials::{Purpose, Runner, Tally, Trials, Tried};
-use crate::plan::tests::lacks_disks;
+use super::tests::{self, Fake};
+use super::trials::Trials;
+use crate::plan::tests::{Definition, lacks_disks};
 use crate::plan::{Plan, RunRequest, Step};
 use crate::reproduce::{small_run, starts};
 use crate::verdict::groups::signature::Signature;
@@ -24,38 +25,17 @@ const DEFINITION: &str = r#"
     scan = { get = "/scan" }
 "#;
 
-struct Store<'a>(&'a dyn Fn(&Plan) -> bool);
-
-impl Runner for Store<'_> {
-    fn jobs(&self) -> usize {
-        1
-    }
-
-    fn run(&self, plans: &[&Plan], _: Purpose) -> Vec<Tried> {
-        match self.0(plans[0]) {
-            true => vec![Tried::Fails(Sighting::default())],
-            false => vec![Tried::Passes],
-        }
-    }
-
-    fn keep(&self, _: &Plan, _: Tally) -> anyhow::Result<()> {
-        Ok(())
-    }
-}
-
 /// What is left of a test case within `runs_max` runs. Each letter of `modes` is that of a start.
 fn shrunk(steps: &str, modes: &str, runs_max: u64, fails: &dyn Fn(&Plan) -> bool) -> Plan {
-    let folder = tempfile::tempdir().unwrap();
-    let file = folder.path().join("map.toml");
-    std::fs::write(&file, DEFINITION).unwrap();
+    let definition = Definition::new(DEFINITION);
+    let file = definition.path();
     let variables = Vec::from_iter(modes.chars().map(|it| format!("mode={it}")));
     let text = format!(
         "format = 1\nseed = 1\ntarget = {file:?}\nworkload = 'short-lives'\nvariables = {variables:?}\nsteps = [{steps}]"
     );
-    let (test_case, store) = (
-        Plan::of(RunRequest::parse_file(&text).unwrap()).unwrap(),
-        Store(fails),
-    );
+    let test_case = Plan::of(RunRequest::parse_file(&text).unwrap()).unwrap();
+    let system = |plan: &Plan, _| tests::fails(Some(Sighting::default()), fails(plan));
+    let store = Fake::new(&system, 1, 0);
     let mut trials = Trials::new(test_case, Sighting::default(), 3, &store, &|_| {});
     super::passes::run(&mut Search::new(&mut trials, &Signature::default(), None)).unwrap();
     let runs = trials.totals.tally.runs;
@@ -187,10 +167,7 @@ fn a_loss_that_each_removal_draws_anew_is_found_again_with_other_seeds() {
     }
     let cut = "{ fault = 'strict-power-cut', seed = 7, settings.failpoint = 'after write of log' }, ";
     let fails = |test_case: &Plan| {
-        let seed = steps(test_case).iter().find_map(|step| match step {
-            Step::Fault(it) => Some(it.seed),
-            Step::Call(_) => None,
-        });
+        let seed = test_case.fault_steps().next().map(|it| it.seed);
         // The seed that has found it is of no use in any other test case.
         let is_lucky = |seed| match seed {
             7 => steps(test_case).len() == 62,

@@ -114,6 +114,7 @@ mod tests {
     use partita_protocols::Defect;
 
     use super::*;
+    use crate::plan::tests::{asked, request};
 
     #[test]
     fn every_file_is_registered_and_names_a_bug_of_its_protocol() {
@@ -140,14 +141,25 @@ mod tests {
     }
 
     #[test]
-    fn the_command_in_each_file_has_the_options_of_its_trials() {
+    fn the_command_in_each_file_has_the_options_of_its_trials_and_gives_faults() {
         for schedule in ALL {
             let line = schedule
                 .text
                 .lines()
                 .find_map(|line| line.strip_prefix("# partita run "));
-            let documented = crate::plan::tests::request(line.unwrap()).unwrap();
-            let file = format!("harness/schedules/{}/{}.toml", schedule.protocol, schedule.defect);
+            let (line, protocol, defect) = (line.unwrap(), schedule.protocol, schedule.defect);
+            assert!(
+                line.starts_with(&format!("{protocol} --defect {defect} ")),
+                "{line}"
+            );
+            // The command names the file as it is called in the repository.
+            let here = line.replace(
+                "harness/schedules",
+                concat!(env!("CARGO_MANIFEST_DIR"), "/schedules"),
+            );
+            assert!(!asked(&here).unwrap().faults.is_empty(), "{line}");
+            let documented = request(line).unwrap();
+            let file = format!("harness/schedules/{protocol}/{defect}.toml");
             let expected = RunRequest {
                 schedule_file: Some(file.into()),
                 // A calibration has its own.

@@ -79,22 +79,15 @@ impl fmt::Display for Speedup {
 
 #[cfg(test)]
 mod tests {
-    use super::super::trial_result::Trial;
+    use super::super::trial_result::tests::trial;
     use super::*;
 
     /// A trial of no time found nothing.
     fn row(defect: Option<&'static str>, faults: &str, seconds: &[f64]) -> Row {
-        let trial = |&seconds: &f64| {
-            let found = Vec::from_iter((seconds > 0.0).then(|| "votes".to_owned()));
-            Ok(Trial { found, seconds })
-        };
-        Row::new(
-            "raft",
-            defect,
-            faults,
-            seconds.iter().map(trial).collect(),
-            |_| true,
-        )
+        let trials = seconds
+            .iter()
+            .map(|&it| trial(if it > 0.0 { &["votes"] } else { &[] }, it));
+        Row::new("raft", defect, faults, trials.collect(), |_| true)
     }
 
     #[test]

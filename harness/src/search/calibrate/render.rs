@@ -209,18 +209,13 @@ fn cell(row: &Row, seconds: &str) -> Html {
 
 #[cfg(test)]
 mod tests {
-    use super::super::trial_result::Trial;
+    use super::super::trial_result::tests::trial;
     use super::*;
     use crate::cli::tests::pretty;
     use crate::text::documented_formats::assert_documented;
 
     fn calibration() -> Calibration {
-        let trial = |name: &str| {
-            Ok(Trial {
-                found: vec![name.to_owned()],
-                seconds: 2.5,
-            })
-        };
+        let trial = |name: &str| trial(&[name], 2.5);
         let row =
             |defect, faults, trials| Row::new("raft", defect, faults, trials, |name| name == "stale read");
         Calibration {

@@ -107,17 +107,16 @@ impl Row {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
+
+    pub(crate) fn trial(found: &[&str], seconds: f64) -> anyhow::Result<Trial> {
+        let found = found.iter().map(|name| (*name).to_owned()).collect();
+        Ok(Trial { found, seconds })
+    }
 
     #[test]
     fn a_row_counts_what_was_found_and_what_was_expected() {
-        let trial = |found: &[&str], seconds| {
-            Ok(Trial {
-                found: found.iter().map(|name| (*name).to_owned()).collect(),
-                seconds,
-            })
-        };
         let trials = vec![
             trial(&["stale read"], 3.0),
             trial(&["lost write", "stale read"], 1.0),

@@ -12,7 +12,7 @@ use rand::seq::IndexedRandom;
 
 use crate::plan::{Plan, failpoints, is_crash};
 use crate::verdict::groups::Case;
-use crate::verdict::groups::trigger::{Need, Trigger, with_milder};
+use crate::verdict::groups::trigger::{Need, Trigger, with_milder, with_milder_faults};
 
 /// A run that shows a case again weighs as much as so many that had its needs, and did not.
 const COST_OF_A_REPEAT: u32 = 6;
@@ -40,13 +40,10 @@ pub(super) fn with_aimed_crashes(plan: Plan) -> Plan {
     let is_aimable = |name: &str| fault::find(name).is_some_and(is_crash);
     let mut allowed = with_milder(&plan.widest_trigger());
     for (fault, planned) in plan.planned() {
-        let need = Need::Fault(planned.fault.clone());
-        let crashes = need
-            .and_milder()
-            .any(|it| matches!(it, Need::Fault(name) if is_aimable(&name)));
+        let crashes = with_milder_faults(&planned.fault).any(is_aimable);
         let is_aimed = is_crash(fault) || failpoints::of(&planned.fault, &planned.settings).is_some();
         if (crashes || fault.facts().is_harsh) && !is_aimed {
-            allowed.remove(&need);
+            allowed.remove(&Need::Fault(planned.fault.clone()));
         }
     }
     let mut request = plan.to_request();

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use partita_history::{counted, printable};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 
 use super::known::Suppression;
@@ -133,11 +134,9 @@ impl Case {
     /// The part of an address that opens a report on it. A run may have other findings, too.
     fn fragment(&self) -> String {
         let encoded = |text: &str| {
-            String::from_iter(text.bytes().map(|byte| match byte {
-                b' ' => "+".into(),
-                _ if byte.is_ascii_alphanumeric() => char::from(byte).to_string(),
-                _ => format!("%{byte:02X}"),
-            }))
+            utf8_percent_encode(text, NON_ALPHANUMERIC)
+                .to_string()
+                .replace("%20", "+")
         };
         match self.signature.check.as_str() {
             check if !["", HISTORY].contains(&check) && !self.is_sql() => format!("check={}", encoded(check)),

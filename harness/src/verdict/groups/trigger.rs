@@ -54,10 +54,7 @@ impl Need {
     /// This, and all that it includes, the mildest last.
     pub(crate) fn and_milder(&self) -> impl Iterator<Item = Need> + use<> {
         std::iter::successors(Some(self.clone()), |need| match need {
-            Need::Fault(name) => MILDER
-                .iter()
-                .find(|it| it.0 == name)
-                .map(|it| Need::Fault(it.1.into())),
+            Need::Fault(name) => with_milder_faults(name).nth(1).map(|it| Need::Fault(it.into())),
             Need::Call(name) if name == "multi-batch" => Some(Need::Call("batch".into())),
             Need::Failpoint(place) => place
                 .split_once(" of ")
@@ -74,6 +71,11 @@ impl Need {
     pub(crate) fn is_of_load(&self) -> bool {
         !matches!(self, Need::Fault(_) | Need::Failpoint(_))
     }
+}
+
+/// This fault, and all that it includes, the mildest last.
+pub(crate) fn with_milder_faults(name: &str) -> impl Iterator<Item = &str> {
+    std::iter::successors(Some(name), |name| Some(MILDER.iter().find(|it| it.0 == *name)?.1))
 }
 
 pub(crate) fn has_fault(trigger: &Trigger) -> bool {

@@ -178,14 +178,13 @@ pub(super) fn flipped_bit(plan: &Plan) -> Option<PossibleFault> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plan::tests::Definition;
 
     #[test]
     fn strategies_choose_no_victims_for_a_fault_that_a_role_is_spared() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("app.toml");
         let roles = "node.command = 'a'\nclient.command = 'c'\nrole.api.nodes = 1\nrole.worker.nodes = 1";
-        std::fs::write(&file, format!("{roles}\nrun.without_faults = ['kill@worker']")).unwrap();
-        let plan = crate::plan::tests::asked(&format!("{} --nemesis hard", file.display())).unwrap();
+        let app = Definition::new(&format!("{roles}\nrun.without_faults = ['kill@worker']"));
+        let plan = app.asked("--nemesis hard").unwrap();
         assert_eq!(Vec::from_iter(aimed(&plan)), ["kill"]);
     }
 }

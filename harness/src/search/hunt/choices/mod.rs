@@ -193,7 +193,7 @@ mod tests {
     use partita_nemesis::fault;
 
     use super::*;
-    use crate::plan::tests::{DEFINITION, asked};
+    use crate::plan::tests::{Definition, asked};
     use crate::plan::{LeftOut, RunRequest};
     use crate::search::hunt::Hunt;
 
@@ -266,11 +266,9 @@ mod tests {
 
     #[test]
     fn a_named_victim_is_the_only_one_of_its_fault_and_the_strategies_stay() {
-        let folder = tempfile::tempdir().unwrap();
-        let file = folder.path().join("shop.toml");
         let text = "client.command = 'c'\nrole.bank.command = 'b'\nrole.api = { command = 'a', depends_on = ['bank'] }";
-        std::fs::write(&file, text).unwrap();
-        let space = space(&format!("{} --nemesis kill:api,partition", file.display()));
+        let shop = Definition::new(text);
+        let space = space(&format!("{} --nemesis kill:api,partition", shop.path()));
         let faults = Vec::from_iter(runs(&space, 1).flat_map(|it| it.faults));
         let killed = faults.iter().filter(|it| it.fault == "kill").map(|it| &*it.shape);
         assert_eq!(BTreeSet::from_iter(killed), ["api"].into());
@@ -280,10 +278,8 @@ mod tests {
     #[test]
     fn a_client_program_loses_responses_early_unless_it_need_not_survive_that() {
         let early = |more: &str| {
-            let folder = tempfile::tempdir().unwrap();
-            let file = folder.path().join("library.toml");
-            std::fs::write(&file, format!("node.command = 's'\nclient.command = 'c'\n{more}")).unwrap();
-            let space = space(&format!("{} --nemesis hard", file.display()));
+            let library = Definition::new(&format!("node.command = 's'\nclient.command = 'c'\n{more}"));
+            let space = space(&format!("{} --nemesis hard", library.path()));
             let lost = runs(&space, 1)
                 .take(3)
                 .find(|it| it.strategy.as_deref() == Some("lost-responses"));
@@ -298,10 +294,8 @@ mod tests {
     #[test]
     fn a_store_that_promises_less_is_crashed_only_as_it_allows() {
         let crashes = |without: &str| {
-            let folder = tempfile::tempdir().unwrap();
-            let file = folder.path().join("store.toml");
-            std::fs::write(&file, format!("{DEFINITION}\n[run]\nwithout_faults = {without}")).unwrap();
-            let plan = asked(&format!("{} --nemesis failpoints", file.display()));
+            let store = Definition::with(&format!("[run]\nwithout_faults = {without}"));
+            let plan = store.asked("--nemesis failpoints");
             let space = search_space(&plan.unwrap(), &BTreeSet::new()).unwrap();
             let crashes = crash_faults(&space, &space.clusters[0].1);
             Vec::from_iter(crashes.into_iter().map(|it| it.name))
