@@ -32,7 +32,7 @@ pub(crate) struct RunContext<'a> {
     pub(crate) plan: &'a Plan,
     pub(crate) target: &'static dyn Target,
     pub(crate) workload: &'static dyn Workload,
-    pub(crate) deployment: &'static dyn Deployment,
+    pub(crate) deployment: Deployment,
     pub(crate) programs: Programs,
     pub(crate) directory: PathBuf,
     pub(crate) times: Timings,
