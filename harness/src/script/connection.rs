@@ -108,9 +108,7 @@ impl Connection {
         is_cancelled: &dyn Fn() -> bool,
     ) -> Result<(Connection, Serves), NoAnswer> {
         let mut connection = Connection::new(path).map_err(|error| NoAnswer::Broke(error.to_string()))?;
-        let serves = connection
-            .ask("hello", r#""protocol":1"#, START_LIMIT, is_cancelled)?
-            .parse()?;
+        let serves = connection.greet(is_cancelled)?.parse()?;
         Ok((connection, serves))
     }
 
@@ -118,10 +116,12 @@ impl Connection {
     pub(super) fn echoes(path: &Path, id: i64, is_cancelled: &dyn Fn() -> bool) -> bool {
         Connection::new(path).is_ok_and(|mut connection| {
             connection.id = id - 1;
-            connection
-                .ask("hello", r#""protocol":1"#, START_LIMIT, is_cancelled)
-                .is_ok()
+            connection.greet(is_cancelled).is_ok()
         })
+    }
+
+    fn greet(&mut self, is_cancelled: &dyn Fn() -> bool) -> Result<Answer, NoAnswer> {
+        self.ask("hello", r#""protocol":1"#, START_LIMIT, is_cancelled)
     }
 
     fn new(path: &Path) -> io::Result<Connection> {

@@ -110,14 +110,8 @@ impl Calls {
         let invoked = OpEvent {
             index: self.events,
             time: self.events,
-            process: self.process,
-            kind: EventType::Invoke,
-            f: op.f.into(),
             key: op.key.clone(),
-            value: op.value.clone(),
-            observed: None,
-            node: None,
-            error: None,
+            ..OpEvent::new(self.process, EventType::Invoke, op.f, op.value.clone())
         };
         generator.update(&invoked);
         generator.update(&OpEvent {

@@ -16,11 +16,12 @@ use tokio::time::{Instant, sleep};
 
 use super::caller::{Attempt, Caller};
 use super::follow_workload;
+use crate::run::clients::keyless;
 use crate::run::cluster::cluster_operator::Launcher;
 use crate::run::cluster::node_status::StatusPoller;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::{node_status, startup};
-use crate::run::finish::teardown;
+use crate::run::finish::{last_look, teardown};
 
 /// How long the nodes may take to show in their status what was written.
 const APPLY_LIMIT: Duration = Duration::from_secs(2);
@@ -46,9 +47,7 @@ pub(crate) async fn attempt(run: &RunContext<'_>) -> anyhow::Result<SmokeTest> {
         .await?;
     let seen = with_cluster(run, &cluster).await;
     cluster.stop_all(teardown::STOP_LIMIT).await;
-    cluster
-        .lost_agent()
-        .map_or(seen, |lost| Err(anyhow::Error::msg(lost)))
+    last_look::check_agents(&cluster).and(seen)
 }
 
 async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -> anyhow::Result<SmokeTest> {
@@ -104,11 +103,7 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
         unconfirmed.extend(untried(own, run.workload.functions(), &tried));
     }
     for &f in target.facts().maintenance {
-        let op = Op {
-            f,
-            key: None,
-            value: Value::Null,
-        };
+        let op = keyless(f, Value::Null);
         let attempt = caller.call(object::MAINTENANCE, homes[0], &op, Some("")).await?;
         // It may have nothing to do, and say so with an error. But a wrong path looks the same.
         if attempt.expected.is_some() {
@@ -168,11 +163,10 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
 /// Asks for the dialect and for one row. Standard SQL has no `SELECT` without `FROM`, so that may take a table.
 async fn try_sql(caller: &mut Caller<'_>, node: usize) -> anyhow::Result<Vec<Attempt>> {
     const ONE: &str = "[[[1]]]";
-    let op = |f, value| Op { f, key: None, value };
-    let execute = |text: String| op(sql::EXECUTE, Value::List(vec![Value::Str(text)]));
+    let execute = |text: String| keyless(sql::EXECUTE, Value::List(vec![Value::Str(text)]));
     let mut tried = vec![
         caller
-            .call(sql::NAME, node, &op(sql::DIALECT, Value::Null), Some(""))
+            .call(sql::NAME, node, &keyless(sql::DIALECT, Value::Null), Some(""))
             .await?,
     ];
     let bare = caller
@@ -214,18 +208,7 @@ async fn try_recover(
     );
     std::fs::create_dir(&directory).context("can't create a directory for `recover`")?;
     let value = Value::map([("directory".into(), Value::Str(directory.display().to_string()))]);
-    let mut attempt = caller
-        .call(
-            map,
-            node,
-            &Op {
-                f: RECOVER,
-                key: None,
-                value,
-            },
-            Some(""),
-        )
-        .await?;
+    let mut attempt = caller.call(map, node, &keyless(RECOVER, value), Some("")).await?;
     let has_failed = attempt.completion.outcome != Outcome::Ok;
     let is_empty = |space: &Value| {
         space

@@ -42,6 +42,27 @@ pub(crate) struct Made {
     error: Option<String>,
 }
 
+impl Made {
+    pub(crate) fn new(call: &str, node: &str, [began, ended]: [u64; 2], completion: &Completion) -> Made {
+        Made {
+            call: call.to_owned(),
+            node: node.to_owned(),
+            began,
+            ended,
+            outcome: completion.outcome,
+            error: completion.error.clone(),
+        }
+    }
+
+    /// Adds a call of a test case whose history has no place for it.
+    pub(crate) fn append_to(&self, run: &Path) -> anyhow::Result<()> {
+        let line = serde_json::to_string(self)? + "\n";
+        let file = File::options().create(true).append(true).open(run.join(FILE));
+        file.and_then(|mut it| it.write_all(line.as_bytes()))
+            .with_context(|| format!("can't write {FILE}"))
+    }
+}
+
 /// A client of this node for those calls.
 pub(crate) fn client(factory: &ClientFactory, node: usize, number: u64) -> anyhow::Result<Box<dyn Client>> {
     let options = ClientOptions {
@@ -61,28 +82,6 @@ pub(crate) async fn perform(client: &mut dyn Client, call: &str) -> Completion {
         value: &Value::Null,
     };
     client.perform(request).await
-}
-
-/// Adds a call of a test case whose history has no place for it.
-pub(crate) fn append(
-    run: &Path,
-    call: &str,
-    node: &str,
-    [began, ended]: [u64; 2],
-    completion: &Completion,
-) -> anyhow::Result<()> {
-    let made = Made {
-        call: call.to_owned(),
-        node: node.to_owned(),
-        began,
-        ended,
-        outcome: completion.outcome,
-        error: completion.error.clone(),
-    };
-    let line = serde_json::to_string(&made)? + "\n";
-    let file = File::options().create(true).append(true).open(run.join(FILE));
-    file.and_then(|mut it| it.write_all(line.as_bytes()))
-        .with_context(|| format!("can't write {FILE}"))
 }
 
 /// Makes calls until `stop` becomes true. Returns for each how often it was made, and how often it succeeded.
@@ -115,20 +114,10 @@ pub(crate) async fn work(
             .remove(&node)
             .map_or_else(|| client(factory, node, number), Ok)?;
         let began = recorder.now();
-        let Completion {
-            outcome,
-            error,
-            node: answered,
-            ..
-        } = perform(&mut *client, call).await;
-        let made = Made {
-            call: call.to_owned(),
-            node: answered.unwrap_or_else(|| factory.nodes[factory.homes[node]].name.clone()),
-            began,
-            ended: recorder.now(),
-            outcome,
-            error,
-        };
+        let completion = perform(&mut *client, call).await;
+        let (outcome, home) = (completion.outcome, &factory.nodes[factory.homes[node]].name);
+        let answered = completion.node.as_ref().unwrap_or(home);
+        let made = Made::new(call, answered, [began, recorder.now()], &completion);
         writeln!(file, "{}", serde_json::to_string(&made)?).with_context(cannot)?;
         let (all, ok) = counts.entry(call).or_default();
         (*all, *ok) = (*all + 1, *ok + u64::from(outcome == Outcome::Ok));
@@ -160,8 +149,5 @@ pub(crate) fn failed_verifies(run: &Path) -> Vec<(String, String)> {
 
 /// The calls that a run has made.
 pub(crate) fn read(run: &Path) -> Vec<Made> {
-    let text = std::fs::read_to_string(run.join(FILE)).unwrap_or_default();
-    text.lines()
-        .filter_map(|line| serde_json::from_str(line).ok())
-        .collect()
+    partita_reports::read_records(&run.join(FILE), &mut Vec::new()).unwrap_or_default()
 }

@@ -18,7 +18,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use futures_util::future::join_all;
 use partita_checker::run::is_answer;
-use partita_generator::{Poll, Turn};
+use partita_generator::{Op, Poll, Turn};
 use partita_history::{Outcome, Value, object};
 use partita_target::padding::Padding;
 use partita_targets::{Client, ClientOptions, ClusterTarget, Completion, Node, Request};
@@ -233,6 +233,11 @@ async fn worker(
             home = (home + 1) % cluster.len();
         }
     }
+}
+
+/// An operation that names no object.
+pub(super) fn keyless(f: &'static str, value: Value) -> Op {
+    Op { f, key: None, value }
 }
 
 /// A key as the cluster knows it.

@@ -189,11 +189,7 @@ impl Operations {
         node: Option<&str>,
         completion: Completion,
     ) -> io::Result<()> {
-        let kind = match completion.outcome {
-            Outcome::Ok => EventType::Ok,
-            Outcome::Fail => EventType::Fail,
-            Outcome::Info => EventType::Info,
-        };
+        let kind = EventType::from(completion.outcome);
         let completion = OpEvent {
             key: op.key,
             observed: completion.observed,

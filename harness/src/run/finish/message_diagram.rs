@@ -40,7 +40,7 @@ const START_EVENTS: usize = 4_000;
 /// When the records can't be read.
 pub(crate) fn of_the_start(run: &Path, nodes: &[String]) -> io::Result<Option<Diagram>> {
     let times = RefCell::new(Vec::new());
-    read_nodes(run, nodes, &|at| {
+    read_files(run, nodes, MESSAGES, &|at| {
         times.borrow_mut().push(at);
         false
     })?;
@@ -50,7 +50,7 @@ pub(crate) fn of_the_start(run: &Path, nodes: &[String]) -> io::Result<Option<Di
     let (Some(&zero), Some(&end)) = (times.first(), times.last()) else {
         return Ok(None);
     };
-    let mut records = read_nodes(run, nodes, &|at| at <= end + WINDOW_US)?.concat();
+    let mut records = read_files(run, nodes, MESSAGES, &|at| at <= end + WINDOW_US)?.concat();
     records.retain(|record| record.arrived || record.at_us <= end);
     Ok(
         draw(records, zero, nodes, None, START_EVENTS).map(|diagram| Diagram {
@@ -102,7 +102,7 @@ fn messages(
         let start = zero + write.invoked.time / 1_000;
         // The run's clock and that of the messages were not set at quite the same moment.
         let window = start.saturating_sub(WINDOW_US)..=start + 2 * SPREAD_US;
-        let records = read_nodes(run, &summary.nodes, &|at| window.contains(&at))?.concat();
+        let records = read_files(run, &summary.nodes, MESSAGES, &|at| window.contains(&at))?.concat();
         let client = name(write.process);
         if let Some(diagram) = draw_spread(
             records,
@@ -126,7 +126,7 @@ fn messages(
         false => (WINDOW_US, ARROWS_MAX),
     };
     let window = end.saturating_sub(before)..=end + WINDOW_US;
-    let mut records = read_nodes(run, &summary.nodes, &|at| window.contains(&at))?.concat();
+    let mut records = read_files(run, &summary.nodes, MESSAGES, &|at| window.contains(&at))?.concat();
     records.retain(|record| record.arrived || record.at_us <= end);
     if is_virtual {
         records.retain(|record| record.at_us >= zero);
@@ -282,7 +282,7 @@ fn with_client_numbers(
 /// # Errors
 /// When the records can't be read.
 pub(crate) fn of_nodes(run: &Path, nodes: &[String]) -> io::Result<Vec<Vec<RecordedMessage>>> {
-    read_nodes(run, nodes, &|_| true)
+    read_files(run, nodes, MESSAGES, &|_| true)
 }
 
 /// The messages that were dropped in a run in virtual time, each with that moment.
@@ -291,14 +291,6 @@ pub(crate) fn of_nodes(run: &Path, nodes: &[String]) -> io::Result<Vec<Vec<Recor
 /// When the records can't be read.
 pub(crate) fn lost(run: &Path, nodes: &[String]) -> io::Result<Vec<RecordedMessage>> {
     Ok(read_files(run, nodes, LOST_MESSAGES, &|_| true)?.concat())
-}
-
-fn read_nodes(
-    run: &Path,
-    nodes: &[String],
-    is_wanted: &dyn Fn(u64) -> bool,
-) -> io::Result<Vec<Vec<RecordedMessage>>> {
-    read_files(run, nodes, MESSAGES, is_wanted)
 }
 
 fn read_files(
@@ -415,6 +407,7 @@ fn draw(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::run::virtual_time::annotate_diagram::tests::record;
 
     #[test]
     fn messages_are_joined_with_their_arrivals() {
@@ -474,22 +467,13 @@ mod tests {
 
     #[test]
     fn a_twin_has_its_own_lane() {
-        let record = |(id, arrived, src, dest): (u64, bool, &str, &str)| RecordedMessage {
-            at_us: id,
-            arrived,
-            src: src.into(),
-            dest: dest.into(),
-            id,
-            word: String::new(),
-            body: String::new(),
-        };
-        let records = [
-            (1, false, "n2", "n1"),
-            (1, true, "n2", "n1'"),
-            (2, false, "n1'", "n2"),
+        let records = vec![
+            record(1, false, "n2", "n1", ""),
+            record(1, true, "n2", "n1'", ""),
+            record(2, false, "n1'", "n2", ""),
         ];
         let nodes = ["n1", "n2"].map(str::to_owned);
-        let diagram = draw(records.map(record).into(), 0, &nodes, None, ARROWS_MAX).unwrap();
+        let diagram = draw(records, 0, &nodes, None, ARROWS_MAX).unwrap();
         assert_eq!(diagram.lanes, ["n1", "n2", "n1'"]);
         let ends = diagram.arrows.iter().map(|arrow| (arrow.from, arrow.to));
         assert_eq!(ends.collect::<Vec<_>>(), [(1, 2), (2, 1)]);
@@ -497,15 +481,7 @@ mod tests {
 
     #[test]
     fn the_wrong_answer_is_marked_in_the_first_lane_and_nodes_keep_their_order() {
-        let sent = |(at_us, (src, dest)): (u64, (&str, &str))| RecordedMessage {
-            at_us,
-            arrived: false,
-            src: src.into(),
-            dest: dest.into(),
-            id: at_us,
-            word: String::new(),
-            body: String::new(),
-        };
+        let sent = |(id, (src, dest))| record(id, false, src, dest, "");
         let mut ways = vec![("n1", "c1"), ("c9", "n3")];
         ways.extend([("c2", "n2"); ARROWS_MAX]);
         ways.extend([("n3", "c9"), ("n1", "n2")]);
@@ -548,17 +524,8 @@ mod tests {
             ("n0", "c4", "{}", true),
             ("n1", "n2", r#"{"new":[7]}"#, false),
         ]) {
-            let record = |arrived| RecordedMessage {
-                at_us: id,
-                arrived,
-                src: src.into(),
-                dest: dest.into(),
-                id,
-                word: String::new(),
-                body: body.into(),
-            };
-            records.push(record(false));
-            records.extend(arrives.then(|| record(true)));
+            records.push(record(id, false, src, dest, body));
+            records.extend(arrives.then(|| record(id, true, src, dest, body)));
         }
         let history = History::from_calls([partita_history::Call::new(0, 0..1, "add", 7)]).unwrap();
         let nodes = ["n0", "n1", "n2", "n3"].map(str::to_owned);

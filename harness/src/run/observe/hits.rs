@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::time::Instant;
 
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase, FaultValue};
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase, jsonl};
 use partita_nemesis::event::{Event, Kind, has_words};
 use partita_nemesis::hits::{self as raw, Cause};
 use partita_nemesis::{Cluster, fault};
@@ -95,25 +95,8 @@ pub(crate) fn stalls(cluster: &Cluster, began: Instant) -> Vec<Hit> {
 
 /// The events of faults in a run. It has none if it was stopped before its load.
 pub(crate) fn faults(run: &Path) -> Vec<FaultEvent> {
-    #[derive(serde::Deserialize)]
-    struct Line {
-        index: u64,
-        time: u64,
-        f: String,
-        value: FaultValue,
-    }
     let text = std::fs::read(run.join("faults.jsonl")).unwrap_or_default();
-    let lines = serde_json::Deserializer::from_slice(&text)
-        .into_iter::<Line>()
-        .map_while(Result::ok);
-    lines
-        .map(|it| FaultEvent {
-            index: it.index,
-            time: it.time,
-            f: it.f,
-            value: it.value,
-        })
-        .collect()
+    jsonl::read(text.as_slice(), true).map_or(Vec::new(), |it| it.faults)
 }
 
 /// `zero` is when the load began, in the time of the exchange.
@@ -255,11 +238,7 @@ pub(crate) fn write(
 
 /// Those of a run.
 pub(crate) fn read(run: &Path) -> Vec<Hit> {
-    let text = std::fs::read(run.join(FILE)).unwrap_or_default();
-    serde_json::Deserializer::from_slice(&text)
-        .into_iter()
-        .map_while(Result::ok)
-        .collect()
+    partita_reports::read_records(&run.join(FILE), &mut Vec::new()).unwrap_or_default()
 }
 
 #[cfg(test)]

@@ -102,8 +102,21 @@ fn without_time(line: &str) -> &str {
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
     use super::*;
+
+    /// A message whose id is also its time.
+    pub(crate) fn record(id: u64, arrived: bool, src: &str, dest: &str, body: &str) -> RecordedMessage {
+        RecordedMessage {
+            at_us: id,
+            arrived,
+            src: src.into(),
+            dest: dest.into(),
+            id,
+            word: "append".into(),
+            body: body.into(),
+        }
+    }
 
     #[test]
     fn a_label_begins_after_the_time_but_keeps_other_numbers() {
@@ -119,14 +132,9 @@ mod tests {
 
     #[test]
     fn a_heartbeat_is_drawn_when_it_says_something_new_or_is_the_first_to_be_lost() {
-        let record = |id: u64, arrived, commit: u32| RecordedMessage {
-            at_us: id,
-            arrived,
-            src: "n1".into(),
-            dest: "n2".into(),
-            id,
-            word: "append".into(),
-            body: format!(r#"{{"msg_id": {id}, "commit": {commit}}}"#),
+        let record = |id: u64, arrived, commit: u32| {
+            let body = format!(r#"{{"msg_id": {id}, "commit": {commit}}}"#);
+            record(id, arrived, "n1", "n2", &body)
         };
         let sent =
             [(0, 1), (1, 1), (2, 2), (3, 2), (4, 2), (5, 2)].map(|(id, commit)| record(id, false, commit));

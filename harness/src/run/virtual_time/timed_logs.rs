@@ -6,8 +6,8 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 
 use partita_history::{FaultOutcome, FaultPhase, History};
+use partita_reports::log_times::Length;
 use partita_target::LOG_TIMES;
-use serde::Deserialize;
 
 use crate::run::directory::node_directory;
 
@@ -21,13 +21,6 @@ pub(crate) struct LogLine {
     pub(crate) at_us: u64,
     pub(crate) node: String,
     pub(crate) text: String,
-}
-
-/// A line of [`LOG_TIMES`].
-#[derive(Deserialize)]
-struct Length {
-    at_us: u64,
-    bytes: u64,
 }
 
 /// The last `most` lines that these nodes logged in a span of time, in order. A run in real time has none.
@@ -51,6 +44,7 @@ pub(crate) fn log_lines(
             let Ok(Length { at_us, bytes }) = serde_json::from_str(&line?) else {
                 continue;
             };
+            let at_us = at_us.cast_unsigned();
             pieces.extend(span.contains(&at_us).then_some((at_us, from, bytes)));
             from = bytes;
         }

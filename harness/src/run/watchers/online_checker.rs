@@ -293,7 +293,7 @@ fn on(key: &Option<Value>) -> String {
 #[cfg(test)]
 mod tests {
     use partita_checker::check;
-    use partita_history::jsonl;
+    use partita_history::{Call, EventType, History};
 
     use super::*;
 
@@ -310,12 +310,11 @@ mod tests {
 
     /// What the offline checker says of a stale read on one key, with that verdict instead of its own.
     fn analysis(verdict: Verdict, prefix_events: u32) -> Analysis {
-        let lines = br#"{"process":1,"type":"invoke","f":"write","key":"x","value":1}
-{"process":1,"type":"ok","f":"write","key":"x","value":1}
-{"process":1,"type":"invoke","f":"read","key":"x","value":null}
-{"process":1,"type":"ok","f":"read","key":"x","value":null}
-"#;
-        let history = jsonl::read(lines.as_slice(), false).unwrap();
+        let calls = [
+            Call::new(1, 0..1, "write", 1).returned(1),
+            Call::new(1, 2..3, "read", ()),
+        ];
+        let history = History::from_calls(calls.map(|it| it.on("x"))).unwrap();
         let model = Model::by_name("register").unwrap();
         let mut analysis = check(&history, model, &Options::default(), &|| false).unwrap();
         analysis.keys[0].verdict = verdict;
@@ -388,18 +387,7 @@ mod tests {
     async fn a_checker_that_is_too_slow_says_so_and_does_not_block_the_load() {
         let (sender, events) = sync_channel(1);
         let mut tap = Tap::ToThread(Some(sender));
-        let event = OpEvent {
-            index: 0,
-            time: 0,
-            process: 1,
-            kind: partita_history::EventType::Invoke,
-            f: "read".into(),
-            key: None,
-            value: Value::Null,
-            observed: None,
-            node: None,
-            error: None,
-        };
+        let event = OpEvent::new(1, EventType::Invoke, "read", ());
         tap.send(0, event.clone());
         tap.send(1, event.clone());
         tap.send(2, event);

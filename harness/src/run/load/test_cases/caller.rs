@@ -13,7 +13,7 @@ use partita_targets::{Client, Completion, Request};
 
 use crate::plan::Plan;
 use crate::run::clients::restarts::{self, Restarts};
-use crate::run::clients::{CANNOT_RECORD, maintenance};
+use crate::run::clients::{CANNOT_RECORD, keyless, maintenance};
 use crate::run::cluster::startup::LiveCluster;
 
 pub(super) struct Caller<'a> {
@@ -153,11 +153,9 @@ impl<'a> Caller<'a> {
 
     /// The call that checks the store's files, if a failure of it would mean something.
     pub(super) fn verify(&self) -> Option<Op> {
-        self.worked.contains(maintenance::VERIFY).then(|| Op {
-            f: MAINTAIN,
-            key: None,
-            value: argument(MAINTAIN, [maintenance::VERIFY.into()]),
-        })
+        self.worked
+            .contains(maintenance::VERIFY)
+            .then(|| keyless(MAINTAIN, argument(MAINTAIN, [maintenance::VERIFY.into()])))
     }
 
     pub(super) fn records(&self, op: &Op) -> bool {
@@ -192,13 +190,8 @@ impl<'a> Caller<'a> {
                 op.value.member("call").to_string(),
                 &live.clients.factory.nodes[0].name,
             );
-            maintenance::append(
-                &live.launcher.directory,
-                &call,
-                node,
-                [began, live.recorder.now()],
-                &completion,
-            )?;
+            maintenance::Made::new(&call, node, [began, live.recorder.now()], &completion)
+                .append_to(&live.launcher.directory)?;
         }
         if completion.outcome == Outcome::Ok && completion.value.as_unreadable().is_none() {
             self.worked.insert(name(op));

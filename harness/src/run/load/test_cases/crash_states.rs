@@ -16,6 +16,7 @@ use partita_target::RECOVER;
 
 use super::moments::CrashState;
 use super::test_case::TestCase;
+use crate::run::clients::keyless;
 use crate::run::cluster::fresh_start;
 
 /// The pauses before a read is tried again, in milliseconds. A store may open its port before it serves.
@@ -138,9 +139,8 @@ impl<'a, 'b> Reader<'a, 'b> {
             caller, inventory, ..
         } = &mut *self.test_case;
         let directory = Value::Str(self.folder.path().display().to_string());
-        let op = |f, value| Op { f, key: None, value };
         let (answer, [_, event]) = caller
-            .ask(&op(RECOVER, Value::map([("directory".into(), directory)])))
+            .ask(&keyless(RECOVER, Value::map([("directory".into(), directory)])))
             .await?;
         if answer.outcome != Outcome::Ok {
             return Ok(None);
@@ -158,7 +158,7 @@ impl<'a, 'b> Reader<'a, 'b> {
             return Ok(None);
         }
         for (space, entries) in spaces {
-            let scans = inventory.calls(&op("scan", argument("scan", [space.clone()])));
+            let scans = inventory.calls(&keyless("scan", argument("scan", [space.clone()])));
             reads.extend(scans.into_iter().map(|scan| (scan, entries.clone())));
         }
         let events = reads.into_iter().flat_map(|(op, result)| {

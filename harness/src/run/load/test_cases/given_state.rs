@@ -12,6 +12,7 @@ use super::moments::CrashState;
 use super::test_case::{TestCase, Trouble};
 use super::{faults, standing};
 use crate::plan::{FaultStep, Plan};
+use crate::run::clients::keyless;
 use crate::run::cluster::fresh_start;
 
 const DAMAGED_START_LIMIT: std::time::Duration = std::time::Duration::from_secs(10);
@@ -91,13 +92,7 @@ impl TestCase<'_> {
             return Ok(false);
         };
         if functions.contains(&"sync") {
-            self.caller
-                .call(&Op {
-                    f: "sync",
-                    key: None,
-                    value: argument("sync", []),
-                })
-                .await?;
+            self.caller.call(&keyless("sync", argument("sync", []))).await?;
         }
         let value = match read.key {
             Some(_) => self.new_value(),
