@@ -131,16 +131,11 @@ mod tests {
 
     #[test]
     fn a_key_that_is_a_number_and_a_text_is_pointed_out() {
-        let note = |other: &str| {
-            let line = |kind, key| format!(r#"{{"process":0,"type":"{kind}","f":"read","key":{key}}}"#);
-            let lines = [
-                line("invoke", "1"),
-                line("ok", "1"),
-                line("invoke", other),
-                line("ok", other),
-            ];
-            keys_of_two_types(&partita_history::jsonl::read(lines.join("\n").as_bytes(), false).unwrap())
+        let has_note = |other: &str| {
+            let keys = [Value::Int(1), other.into()];
+            let calls = history(|at| Call::new(at, at..at + 1, "read", ()).on(keys[at as usize % 2].clone()));
+            keys_of_two_types(&calls).is_some()
         };
-        assert_eq!((note("\"1\"").is_some(), note("\"2\"").is_some()), (true, false));
+        assert_eq!(["1", "2"].map(has_note), [true, false]);
     }
 }

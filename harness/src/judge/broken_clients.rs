@@ -144,7 +144,7 @@ pub(crate) fn client_stderr(run: &Path) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use partita_history::{Event, EventType, OpEvent, Value};
+    use partita_history::Call;
 
     use super::*;
 
@@ -159,47 +159,15 @@ mod tests {
     fn a_client_that_never_succeeded_is_known_by_what_it_did_under_load() {
         let mut evidence = Evidence::default();
         (evidence.expected.concurrency, evidence.load.seconds) = (2, 1.0);
-        let is_broken = |outcomes: &[(u64, u64, EventType)]| {
-            let mut history = History::default();
-            for &(process, time, outcome) in outcomes {
-                for kind in [EventType::Invoke, outcome] {
-                    let event = OpEvent {
-                        index: 0,
-                        time,
-                        process,
-                        kind,
-                        f: "read".into(),
-                        key: None,
-                        value: Value::Null,
-                        observed: None,
-                        node: None,
-                        error: None,
-                    };
-                    history.push(Event::Op(event)).unwrap();
-                }
-            }
+        let read = |process, time: u64| Call::new(process, time..time + 1, "read", ());
+        let is_broken = |later: [Call; 2]| {
+            let history = History::from_calls([read(0, 0)].into_iter().chain(later)).unwrap();
             !never_succeeded(&evidence, &history).is_empty()
         };
         let late = 2_000_000_000;
-        assert!(!is_broken(&[
-            (0, 1, EventType::Ok),
-            (1, 2, EventType::Fail),
-            (1, 3, EventType::Ok)
-        ]));
-        assert!(!is_broken(&[
-            (0, 1, EventType::Ok),
-            (1, 2, EventType::Info),
-            (3, 3, EventType::Ok)
-        ]));
-        assert!(is_broken(&[
-            (0, 1, EventType::Ok),
-            (1, 2, EventType::Fail),
-            (1, 3, EventType::Fail)
-        ]));
-        assert!(!is_broken(&[
-            (0, 1, EventType::Ok),
-            (4, late, EventType::Ok),
-            (5, late, EventType::Fail)
-        ]));
+        assert!(!is_broken([read(1, 2).failed(), read(1, 4)]));
+        assert!(!is_broken([read(1, 2).unknown(), read(3, 4)]));
+        assert!(is_broken([read(1, 2).failed(), read(1, 4).failed()]));
+        assert!(!is_broken([read(4, late), read(5, late).failed()]));
     }
 }

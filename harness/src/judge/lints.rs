@@ -78,32 +78,22 @@ fn never_dequeued(history: &History) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use partita_history::Call;
+
     use super::*;
 
     #[test]
     fn items_that_may_have_come_out_are_not_missing() {
+        let dequeue = |process| Call::new(process, 2..3, "dequeue", ());
         let dequeues = [
-            ("dequeue", "ok", "1"),
-            ("dequeue", "ok", "null"),
-            ("dequeue", "info", "null"),
-            ("dequeue", "fail", "null"),
+            dequeue(0).returned(1),
+            dequeue(1),
+            dequeue(2).unknown(),
+            dequeue(3).failed(),
         ];
-        let mut lines = String::new();
-        for (n, (f, end, value)) in [("enqueue", "ok", "1"); 5]
-            .into_iter()
-            .chain(dequeues)
-            .enumerate()
-        {
-            for kind in ["invoke", end] {
-                lines +=
-                    &format!(r#"{{"time":{n},"process":{n},"type":"{kind}","f":"{f}","value":{value}}}"#);
-                lines.push('\n');
-            }
-        }
-        assert_eq!(
-            never_dequeued(&partita_history::jsonl::read(lines.as_bytes(), false).unwrap()),
-            3
-        );
+        let enqueues = (0..5).map(|process| Call::new(process, 0..1, "enqueue", 1));
+        let history = History::from_calls(enqueues.chain(dequeues)).unwrap();
+        assert_eq!(never_dequeued(&history), 3);
     }
 
     #[test]

@@ -247,15 +247,13 @@ pub(crate) fn together(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::check::cluster::replica_trail::tests::checksum;
 
     fn judged(sums: &[(&str, u64, &str)]) -> CheckOutcome {
         let names = ["n1", "n2", "n3"];
         let sums = names.map(|name| {
             let &(_, position, sum) = sums.iter().find(|it| it.0 == name).ok_or("timed out")?;
-            Ok(Checksum {
-                position,
-                sum: sum.into(),
-            })
+            Ok(checksum(position, sum))
         });
         compare(&names.map(String::from), &sums, "counts and sizes")
     }

@@ -181,8 +181,15 @@ impl ReplicaTrail {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
+
+    pub(crate) fn checksum(position: u64, sum: &str) -> Checksum {
+        Checksum {
+            position,
+            sum: sum.into(),
+        }
+    }
 
     #[test]
     fn a_difference_counts_from_the_last_agreement_at_a_position_as_high() {
@@ -190,14 +197,7 @@ mod tests {
         let samples = [(3, "torn"), (5, "a"), (8, "b"), (4, "a"), (9, "b")];
         for (now, (position, sum)) in (0..).step_by(10).zip(samples) {
             for (node, sum, now) in [("n2", "a", now), ("n1", sum, now + 1)] {
-                trail.note_sum(
-                    node,
-                    &Checksum {
-                        position,
-                        sum: sum.into(),
-                    },
-                    now,
-                );
+                trail.note_sum(node, &checksum(position, sum), now);
             }
         }
         let expected = Divergence::Sums {
@@ -224,14 +224,7 @@ mod tests {
             ("n1", 128, "c"),
             ("n3", 64, "z"),
         ] {
-            trail.note_sum(
-                node,
-                &Checksum {
-                    position,
-                    sum: sum.into(),
-                },
-                5,
-            );
+            trail.note_sum(node, &checksum(position, sum), 5);
         }
         let what = "n1 applied different operations at different times, at position 128 or just before it";
         assert_eq!(

@@ -123,9 +123,10 @@ fn look(record: &NodeRecord, number: usize) -> Option<(Look, u64)> {
 #[cfg(test)]
 mod tests {
     use partita_checker::Verdict;
-    use partita_targets::{Checksum, Replica, ReplicaItem};
+    use partita_targets::{Replica, ReplicaItem};
 
     use super::*;
+    use crate::check::cluster::replica_trail::tests::checksum;
     use partita_reports::node_record::Header;
 
     /// Each round has an event of each node.
@@ -140,13 +141,9 @@ mod tests {
 
     #[test]
     fn checksums_that_differed_for_a_while_convict_only_if_they_are_atomic() {
-        let at = |position, sum: &str| Checksum {
-            position,
-            sum: sum.into(),
-        };
         let rounds = vec![
-            ["a", "b", "a"].map(|it| Event::Checksum(at(5, it))),
-            ["c"; 3].map(|it| Event::LastChecksum(Ok(at(9, it)))),
+            ["a", "b", "a"].map(|it| Event::Checksum(checksum(5, it))),
+            ["c"; 3].map(|it| Event::LastChecksum(Ok(checksum(9, it)))),
         ];
         assert_eq!(verdict(false, rounds.clone()), Verdict::Valid);
         assert_eq!(verdict(true, rounds), Verdict::Invalid);

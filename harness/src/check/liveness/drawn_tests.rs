@@ -105,11 +105,7 @@ impl Drawn {
             }
         }
         events.sort_by_key(|it| it.time);
-        let mut history = History::default();
-        for event in events {
-            history.push(partita_history::Event::Op(event)).unwrap();
-        }
-        history
+        History::from_events(events.into_iter().map(partita_history::Event::Op)).unwrap()
     }
 
     fn record(&self, has_probes: bool) -> NodeRecord {

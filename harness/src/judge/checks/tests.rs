@@ -1,81 +1,57 @@
 //! The verdict of a run, from histories and observations that are made up.
 
-use std::collections::BTreeMap;
-
 use partita_checker::Verdict;
 use partita_generator::faults::PlannedFault;
-use partita_history::{Event, FaultEvent, FaultOutcome, FaultPhase, FaultValue};
+use partita_history::{Call, Event, FaultEvent, FaultOutcome};
 
 use super::*;
 use crate::check::cluster::recovery_failure::RecoveryFailure;
-use crate::judge::evidence::{Exits, Load, Recovery};
 use crate::judge::failed_final_reads::FailedReads;
 use crate::plan::Plan;
 use crate::plan::tests::plan;
 
 fn rich_history() -> History {
-    use partita_history::{EventType, OpEvent, Value};
-    let mut history = History::default();
-    for (i, f) in ["read", "write", "cas"].iter().cycle().take(300).enumerate() {
-        for kind in [EventType::Invoke, EventType::Ok] {
-            let event = OpEvent {
-                index: 0,
-                time: i as u64,
-                process: 0,
-                kind,
-                f: (*f).into(),
-                key: None,
-                value: Value::Null,
-                observed: None,
-                node: None,
-                error: None,
-            };
-            history.push(Event::Op(event)).unwrap();
-        }
-    }
-    history
+    let functions = (0..300).zip(["read", "write", "cas"].into_iter().cycle());
+    History::from_calls(functions.map(|(at, f)| Call::new(0, 2 * at..2 * at + 1, f, ()))).unwrap()
 }
 
 /// What a run has seen, apart from its history.
 #[derive(Default)]
 struct Seen {
-    ended: EndReason,
-    failures: Vec<RecoveryFailure>,
-    failed_reads: Option<FailedReads>,
-    first_exit: Option<u64>,
-    messages: Option<partita_targets::MessageStats>,
+    evidence: Evidence,
     circumstances: Circumstances,
     measured: Measured,
+}
+
+fn ended(why: EndReason) -> Seen {
+    let mut seen = Seen::default();
+    seen.evidence.load.ended = why;
+    seen
+}
+
+fn unrecovered(why: &str) -> Seen {
+    let mut seen = Seen::default();
+    seen.evidence.recovery.failures = vec![RecoveryFailure::new(why.into())];
+    seen
 }
 
 /// The nodes of these numbers have exited at one time.
 fn with_exits(exits: &[(u8, &str)], time: u64, history: &History) -> Seen {
     use partita_reports::node_record::{Event, Header, NodeRecord};
-    let events = exits.iter().map(|&(node, how)| {
-        (
-            node,
-            Event::Exited {
-                how: how.into(),
-                data_since: 0,
-            },
-        )
-    });
-    let mut record = NodeRecord::of_events(
-        Header {
-            sees_exits: Some(true),
-            ..Header::default()
-        },
-        events,
-    );
+    let exited = |how: &str| Event::Exited {
+        how: how.into(),
+        data_since: 0,
+    };
+    let header = Header {
+        sees_exits: Some(true),
+        ..Header::default()
+    };
+    let mut record = NodeRecord::of_events(header, exits.iter().map(|&(node, how)| (node, exited(how))));
     record.entries.iter_mut().for_each(|it| it.time = time);
-    Seen {
-        measured: Measured {
-            cluster: ClusterChecks::of(&record, history),
-            ..Measured::default()
-        },
-        first_exit: Some(time),
-        ..Seen::default()
-    }
+    let mut seen = Seen::default();
+    seen.measured.cluster = ClusterChecks::of(&record, history);
+    seen.evidence.exits.first = Some(time);
+    seen
 }
 
 fn verdict(plan: &Plan, history: &History, seen: &Seen, check: Verdict) -> (Verdict, String) {
@@ -84,28 +60,13 @@ fn verdict(plan: &Plan, history: &History, seen: &Seen, check: Verdict) -> (Verd
         reason: "so said the checker".into(),
         ..Analysis::default()
     };
-    let mut evidence = Evidence {
-        expected: plan.expected(history),
-        load: Load {
-            ended: seen.ended,
-            ok: 99,
-            ..Load::default()
-        },
-        recovery: Recovery {
-            failures: seen.failures.clone(),
-            failed_reads: seen.failed_reads.clone(),
-            ..Recovery::default()
-        },
-        exits: Exits {
-            first: seen.first_exit,
-            ..Exits::default()
-        },
-        ..Evidence::default()
-    };
-    evidence.nodes.messages = seen.messages;
+    // What is not stored must not count.
+    let stored =
+        |it: &Evidence| -> Evidence { serde_json::from_str(&serde_json::to_string(it).unwrap()).unwrap() };
+    let mut evidence = stored(&seen.evidence);
+    (evidence.expected, evidence.load.ok) = (plan.expected(history), 99);
     let (summary, _) = decide(&Case {
-        // What is not stored must not count.
-        evidence: &serde_json::from_str(&serde_json::to_string(&evidence).unwrap()).unwrap(),
+        evidence: &stored(&evidence),
         circumstances: &seen.circumstances,
         history,
         of_history: &[analysis],
@@ -118,10 +79,7 @@ fn verdict(plan: &Plan, history: &History, seen: &Seen, check: Verdict) -> (Verd
 #[test]
 fn a_pass_is_never_given_for_work_that_was_not_done() {
     let calm = plan("none");
-    let seen = Seen {
-        ended: EndReason::TimeLimit,
-        ..Seen::default()
-    };
+    let seen = ended(EndReason::TimeLimit);
     assert_eq!(
         verdict(&calm, &rich_history(), &seen, Verdict::Valid).0,
         Verdict::Valid
@@ -133,10 +91,7 @@ fn a_pass_is_never_given_for_work_that_was_not_done() {
     let (judged, why) = verdict(&plan("kill"), &rich_history(), &seen, Verdict::Valid);
     assert_eq!(judged, Verdict::NotExercised);
     assert!(why.contains("no `kill` took effect"), "{why}");
-    let interrupted = Seen {
-        ended: EndReason::Interrupted,
-        ..Seen::default()
-    };
+    let interrupted = ended(EndReason::Interrupted);
     let early =
         "nothing was violated, but too little was done: the run was interrupted before its time limit";
     for (plan, history) in [(&calm, rich_history()), (&plan("kill"), History::default())] {
@@ -149,23 +104,13 @@ fn a_pass_is_never_given_for_work_that_was_not_done() {
 }
 
 fn injected(planned: &PlannedFault, outcome: FaultOutcome) -> Event {
-    let value = FaultValue {
-        id: planned.id,
-        phase: FaultPhase::Injected,
-        outcome: Some(outcome),
-        what: String::new(),
-        started: 0,
-        nodes: vec!["n1".into()],
-        roles: BTreeMap::new(),
-        links: Vec::new(),
-        effect: None,
-        evidence: String::new(),
-    };
+    let value =
+        serde_json::json!({"id": planned.id, "phase": "injected", "outcome": outcome, "nodes": ["n1"]});
     Event::Fault(FaultEvent {
         index: 0,
-        time: 300,
+        time: 600,
         f: planned.fault.clone(),
-        value,
+        value: serde_json::from_value(value).unwrap(),
     })
 }
 
@@ -174,10 +119,7 @@ fn injected(planned: &PlannedFault, outcome: FaultOutcome) -> Event {
 fn a_fault_that_is_required_must_itself_take_effect() {
     let mut plan = plan("kill");
     plan.faults.truncate(2);
-    let seen = Seen {
-        ended: EndReason::TimeLimit,
-        ..Seen::default()
-    };
+    let seen = ended(EndReason::TimeLimit);
     for (required, expected) in [(false, Verdict::Valid), (true, Verdict::NotExercised)] {
         plan.faults[1].required = required;
         let mut history = rich_history();
@@ -196,10 +138,7 @@ fn a_fault_that_is_required_must_itself_take_effect() {
 
 #[test]
 fn a_plan_made_by_hand_must_take_effect_as_well() {
-    let seen = Seen {
-        ended: EndReason::TimeLimit,
-        ..Seen::default()
-    };
+    let seen = ended(EndReason::TimeLimit);
     let judged = |plan: &Plan| verdict(plan, &rich_history(), &seen, Verdict::Valid);
     let mut unasked = plan("kill");
     unasked.nemesis.clear();
@@ -225,10 +164,7 @@ fn every_kind_of_fault_that_was_asked_for_and_never_took_is_missed() {
     // Of all targets the one that least is left out for.
     let line = "viewstamped --binary-b /tmp/b --nemesis all --time-limit 900s";
     let all = crate::plan::tests::asked(line).unwrap();
-    let seen = Seen {
-        ended: EndReason::TimeLimit,
-        ..Seen::default()
-    };
+    let seen = ended(EndReason::TimeLimit);
     let missed = |but: &str, outcome| {
         let mut history = rich_history();
         for planned in &all.faults {
@@ -258,10 +194,7 @@ fn every_kind_of_fault_that_was_asked_for_and_never_took_is_missed() {
 
 #[test]
 fn findings_outrank_a_poor_run_and_name_themselves() {
-    let seen = Seen {
-        ended: EndReason::Interrupted,
-        ..Seen::default()
-    };
+    let seen = ended(EndReason::Interrupted);
     let (judged, why) = verdict(&plan("kill"), &History::default(), &seen, Verdict::Invalid);
     assert_eq!((judged, why.as_str()), (Verdict::Invalid, "so said the checker"));
     let crashed = with_exits(&[(1, "exit 101")], 0, &rich_history());
@@ -292,10 +225,7 @@ fn findings_outrank_a_poor_run_and_name_themselves() {
         verdict(&plan("none"), &history, &again, Verdict::Valid).1,
         "nodes ended by themselves, 2 times: n1: exit 1; before that, n1 was killed (before fsync 1 of log) at 2.000 s"
     );
-    let stuck = Seen {
-        failures: vec![RecoveryFailure::new("no leader is known".into())],
-        ..Seen::default()
-    };
+    let stuck = unrecovered("no leader is known");
     let (judged, why) = verdict(&plan("none"), &rich_history(), &stuck, Verdict::Valid);
     assert_eq!(judged, Verdict::Invalid);
     assert!(
@@ -306,10 +236,7 @@ fn findings_outrank_a_poor_run_and_name_themselves() {
 
 #[test]
 fn a_cluster_that_never_served_has_nothing_to_recover() {
-    let seen = Seen {
-        failures: vec![RecoveryFailure::new("n1 does not answer".into())],
-        ..Seen::default()
-    };
+    let seen = unrecovered("n1 does not answer");
     let (judged, why) = verdict(&plan("none"), &History::default(), &seen, Verdict::Valid);
     assert_eq!(judged, Verdict::NotExercised, "{why}");
     assert!(why.contains("no operation ever succeeded"), "{why}");
@@ -328,11 +255,8 @@ fn a_read_that_never_worked_is_not_blamed_on_the_cluster() {
             error: Some("HTTP 404".into()),
             ..OpEvent::new(0, EventType::Info, "read", Value::Null)
         });
-        let seen = Seen {
-            failures: vec![RecoveryFailure::new(unread.describe())],
-            failed_reads: Some(unread),
-            ..Seen::default()
-        };
+        let mut seen = unrecovered(&unread.describe());
+        seen.evidence.recovery.failed_reads = Some(unread);
         let (judged, why) = verdict(&plan("none"), &rich_history(), &seen, Verdict::Valid);
         assert_eq!(judged, expected, "{why}");
         assert!(why.contains("HTTP 404"), "{why}");
@@ -342,7 +266,7 @@ fn a_read_that_never_worked_is_not_blamed_on_the_cluster() {
 #[test]
 fn thresholds_judge_the_nodes_and_never_pass_without_their_figure() {
     use crate::judge::gossip_stats::{Availability, Figures, StableLatency};
-    let judged = |option: &str, ended, late_ms: Option<u64>| {
+    let judged = |option: &str, why, late_ms: Option<u64>| {
         let line =
             format!("maelstrom --workload broadcast --nemesis none --latency 100ms --min-ok 0 {option}");
         let mut figures = Figures::default();
@@ -361,15 +285,8 @@ fn thresholds_judge_the_nodes_and_never_pass_without_their_figure() {
         messages.lateness = late_ms
             .map(std::time::Duration::from_millis)
             .map(|late| (late, late));
-        let seen = Seen {
-            ended,
-            messages: Some(messages),
-            measured: Measured {
-                figures: Some(figures),
-                ..Measured::default()
-            },
-            ..Seen::default()
-        };
+        let mut seen = ended(why);
+        (seen.evidence.nodes.messages, seen.measured.figures) = (Some(messages), Some(figures));
         let plan = crate::plan::tests::asked(&line).unwrap();
         verdict(&plan, &rich_history(), &seen, Verdict::Valid).0
     };

@@ -54,14 +54,13 @@ mod tests {
                 for kind in [EventType::Invoke, end] {
                     let (node, key) = (Some(node.into()), Some(key.into()));
                     let error = (kind == EventType::Fail).then(|| "bad record".into());
-                    history
-                        .push(Event::Op(OpEvent {
-                            node,
-                            key,
-                            error,
-                            ..OpEvent::new(0, kind, "read", Value::Null)
-                        }))
-                        .unwrap();
+                    let event = OpEvent {
+                        node,
+                        key,
+                        error,
+                        ..OpEvent::new(0, kind, "read", Value::Null)
+                    };
+                    history.push(Event::Op(event)).unwrap();
                 }
             }
             find(&history, 0)
