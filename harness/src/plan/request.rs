@@ -5,9 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::LazyLock;
 
-use clap::{Args as _, FromArgMatches as _};
 use partita_checker::sql::TestCase;
 use partita_generator::faults::PlannedFault;
 use partita_nemesis::crash_points::CrashPoints;
@@ -301,13 +299,73 @@ pub(crate) struct RunRequest {
 impl Default for RunRequest {
     /// What `partita run` alone asks for.
     fn default() -> RunRequest {
-        static DEFAULT: LazyLock<RunRequest> = LazyLock::new(|| {
-            let matches = RunRequest::augment_args(clap::Command::new("run")).try_get_matches_from(["run"]);
-            matches
-                .and_then(|it| RunRequest::from_arg_matches(&it))
-                .expect("no option is required")
-        });
-        DEFAULT.clone()
+        RunRequest {
+            format: FORMAT,
+            target: "raft".to_owned(),
+            attach: Vec::new(),
+            agent_image: None,
+            context: None,
+            hosts: Vec::new(),
+            nodes: None,
+            node_names: Vec::new(),
+            node_args: Vec::new(),
+            latency_ms: 0,
+            latency_dist: LatencyDistribution::default(),
+            virtual_time: false,
+            workload: None,
+            model: None,
+            txn_length: None,
+            read_percent: None,
+            key_skew: None,
+            key_count: None,
+            max_writes_per_key: None,
+            cold_keys: COLD_KEYS,
+            value_size: None,
+            variables: Vec::new(),
+            topology: None,
+            min_ok: None,
+            consistency: None,
+            reads: Reads::default(),
+            isolation: None,
+            schedule_file: None,
+            nemesis: vec![nemesis_syntax::DEFAULT.to_owned()],
+            nemesis_flip_flop: false,
+            nemesis_interval_ms: None,
+            time_limit_ms: None,
+            concurrency: None,
+            rate: None,
+            operation_timeout_ms: None,
+            network: "auto".to_owned(),
+            tcp: TcpChoice::default(),
+            defect: None,
+            snapshot_entries: None,
+            lease_reads: false,
+            invariants: false,
+            binary: None,
+            binary_b: None,
+            availability: None,
+            max_msgs_per_op: None,
+            max_outage_ms: None,
+            max_median_latency_ms: None,
+            max_stable_latency_ms: None,
+            checker_time_ms: 60_000,
+            checker_memory_bytes: 4 << 30,
+            on_violation: OnViolation::default(),
+            seed: None,
+            requests: None,
+            steps: None,
+            forms: None,
+            forms_text: None,
+            sql_test_case: None,
+            known: Vec::new(),
+            drawn_by_test_cases: DrawnByTestCases::default(),
+            without_calls: BTreeSet::new(),
+            failed_test_case: None,
+            crash_points: CrashPoints::default(),
+            left_out: BTreeMap::new(),
+            schedule: Vec::new(),
+            faults: Vec::new(),
+        }
     }
 }
 
