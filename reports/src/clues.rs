@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 
 use crate::hit::{self, Hit};
 use crate::load_run::{Run, read_json, read_records};
-use crate::run::{LIVENESS_FILE, RunFile};
+use crate::run::RunFile;
 use crate::sequence::{TRAFFIC, traffic};
 use crate::{old_run_formats, resources};
 
@@ -125,7 +125,7 @@ impl Clues {
                 .notes
                 .push(format!("The events of faults are left out: {error}.")),
         }
-        match read_records(&directory.join(resources::FILE), &mut clues.notes) {
+        match read_records(&RunFile::Resources.of(directory), &mut clues.notes) {
             Ok(samples) => clues.resources = samples,
             Err(error) => clues
                 .notes
@@ -137,7 +137,7 @@ impl Clues {
                 .notes
                 .push(format!("The messages between nodes are left out: {error}.")),
         }
-        match read_json(&directory.join(LIVENESS_FILE)) {
+        match read_json(&RunFile::Liveness.of(directory)) {
             Ok(liveness) => clues.liveness = liveness.unwrap_or_default(),
             Err(error) => clues
                 .notes

@@ -9,13 +9,15 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use partita_history::format::decompressed;
 
+use crate::run_file::RunFile;
+
 /// The files that are compressed: no other grows as fast.
 const PACKED: [&str; 5] = [
-    "history.jsonl",
-    "metrics.jsonl",
-    crate::run::NODES_FILE,
-    crate::run::TRACE_FILE,
-    "resources.jsonl",
+    RunFile::History.name(),
+    RunFile::Metrics.name(),
+    RunFile::Nodes.name(),
+    RunFile::Trace.name(),
+    RunFile::Resources.name(),
 ];
 /// Gives 12.5 % of the size on our histories, at 17 MB/s. Higher levels take over twice as long for little gain.
 const LEVEL: u32 = 6;

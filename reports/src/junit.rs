@@ -7,6 +7,7 @@ use crate::headline::{self, Headline};
 use crate::junit_xml::{Outcome, Suite};
 use crate::load_run::Run;
 use crate::report::Report;
+use crate::run::RunFile;
 
 /// `junit.xml`: one test case for each check, and one named `exercised` that says whether enough was tested.
 ///
@@ -29,7 +30,7 @@ fn render(run: &Report<'_>) -> String {
     let class = ["partita", &summary.target, &summary.workload].join(".");
     let class = class.trim_end_matches('.');
     // The file may be read from another directory.
-    let report = run.directory.join("report.html");
+    let report = RunFile::Report.of(&run.directory);
     let report = std::path::absolute(&report).unwrap_or(report);
     let report = report.display().to_string();
     let mut suite = Suite::default();

@@ -62,6 +62,7 @@ mod report;
 #[doc(hidden)]
 pub mod resources;
 pub mod run;
+mod run_file;
 mod save_reports;
 pub mod sequence;
 mod summary_from_history;

@@ -10,7 +10,7 @@ use partita_history::{History, Operation, ReadError, jsonl};
 use crate::compression::{self, Lines};
 use crate::display;
 use crate::old_run_formats;
-use crate::run::{Metric, Summary};
+use crate::run::{Metric, RunFile, Summary};
 use crate::sequence::Diagram;
 use crate::summary_from_history;
 
@@ -110,26 +110,30 @@ impl LoadError {
 /// When the directory holds no run, or one of its files can't be read or does not parse.
 pub fn load(directory: &Path) -> Result<Run, LoadError> {
     let at = |name: &str| directory.join(name);
-    if !["plan.toml", "history.jsonl", "verdict.json"]
-        .iter()
-        .any(|name| compression::find(&at(name)).is_some())
+    if ![
+        RunFile::Plan.name(),
+        RunFile::History.name(),
+        RunFile::Verdict.name(),
+    ]
+    .iter()
+    .any(|name| compression::find(&at(name)).is_some())
     {
         return Err(LoadError::NotARun(directory.to_owned()));
     }
     let mut notes = Vec::new();
-    let mut history = read_history(&at("history.jsonl"), &mut notes)?.unwrap_or_else(|| {
+    let mut history = read_history(&at(RunFile::History.name()), &mut notes)?.unwrap_or_else(|| {
         notes.push("history.jsonl is missing: no operation was recorded.".to_owned());
         History::default()
     });
     if history.faults.is_empty()
-        && let Some(faults) = read_history(&at("faults.jsonl"), &mut notes)?
+        && let Some(faults) = read_history(&at(RunFile::Faults.name()), &mut notes)?
     {
         history.take_faults_of(faults);
     }
-    let (summary, judged) = match read_text(&at("verdict.json"))? {
+    let (summary, judged) = match read_text(&at(RunFile::Verdict.name()))? {
         Some(text) => {
-            let summary =
-                serde_json::from_str(&text).map_err(|error| json_error(&at("verdict.json"), &error))?;
+            let summary = serde_json::from_str(&text)
+                .map_err(|error| json_error(&at(RunFile::Verdict.name()), &error))?;
             (summary, true)
         }
         None => (summary_from_history::summary(directory, &history), false),
@@ -156,8 +160,8 @@ fn read_rest(
     let at = |name: &str| directory.join(name);
     old_run_formats::fill_in(&mut summary);
     old_run_formats::fill_in_effects(&mut history.faults);
-    let metrics = read_records(&at("metrics.jsonl"), &mut notes)?;
-    let plan = read_text(&at("plan.toml"))?;
+    let metrics = read_records(&at(RunFile::Metrics.name()), &mut notes)?;
+    let plan = read_text(&at(RunFile::Plan.name()))?;
     if summary.tested.is_none() {
         // Older builds did not store it, and neither do killed runs.
         summary.tested = summary
@@ -165,7 +169,7 @@ fn read_rest(
             .strength(&summary.checks, &history)
             .map(Into::into);
     }
-    let messages = read_json(&at("messages.json"))?;
+    let messages = read_json(&at(RunFile::Messages.name()))?;
     check_references(&summary, &history, &mut notes);
     check_explained(directory, &summary, &mut notes);
     let logs = read_logs(&at("nodes"), &summary.nodes, &mut notes)?;
@@ -188,7 +192,7 @@ fn read_rest(
 /// # Errors
 /// When it can't be read or does not parse.
 pub fn history(directory: &Path) -> Result<Option<History>, LoadError> {
-    read_history(&directory.join("history.jsonl"), &mut Vec::new())
+    read_history(&RunFile::History.of(directory), &mut Vec::new())
 }
 
 /// Whether the error means that there is no such file.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::compression;
 use crate::load_run::read_records;
-use crate::run::{FORMAT, Metric, NODES_FILE};
+use crate::run::{FORMAT, Metric, RunFile};
 
 /// The role of a leader in a status.
 pub const LEADER: &str = "leader";
@@ -202,14 +202,14 @@ impl NodeRecord {
         if let Some(record) = NodeRecord::stored(run)? {
             return Ok(record);
         }
-        let metrics = read_records(&run.join("metrics.jsonl"), &mut Vec::new());
+        let metrics = read_records(&RunFile::Metrics.of(run), &mut Vec::new());
         let metrics = metrics.map_err(|it| RecordError::new("can't read the statuses".into(), it))?;
         Ok(NodeRecord::of_metrics(metrics))
     }
 
     /// None if the run has no such file.
     pub(crate) fn stored(run: &Path) -> Result<Option<NodeRecord>, RecordError> {
-        let Some(path) = compression::find(&run.join(NODES_FILE)) else {
+        let Some(path) = compression::find(&RunFile::Nodes.of(run)) else {
             return Ok(None);
         };
         let read = || NodeRecord::parse(format::decompressed(BufReader::new(File::open(&path)?))?);
@@ -240,13 +240,13 @@ impl NodeRecord {
             let line = serde_json::to_string(it)? + "\n";
             File::options()
                 .append(true)
-                .open(run.join(NODES_FILE))?
+                .open(RunFile::Nodes.of(run))?
                 .write_all(line.as_bytes())
         };
         entries
             .iter()
             .try_for_each(write)
-            .map_err(|it| RecordError::new(format!("can't write `{NODES_FILE}`"), it))
+            .map_err(|it| RecordError::new(format!("can't write `{}`", RunFile::Nodes.name()), it))
     }
 
     fn parse(mut text: impl BufRead) -> Result<NodeRecord, Cause> {

@@ -10,11 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::clues::Clues;
 use crate::load_run::{LoadError, Run, read_json};
-use crate::run::{FORMAT, NODES_FILE, WARNINGS};
+use crate::run::{FORMAT, RunFile, WARNINGS};
 use crate::timeline::Timeline;
 use crate::{display, old_run_formats};
 
-pub(crate) const FILE: &str = "findings.json";
 /// How many figures of a check are shown.
 const FIGURES_MAX: usize = 20;
 
@@ -69,7 +68,7 @@ impl<'a> Report<'a> {
     /// runs have. For a history that was checked with others, use [`Report::new`].
     pub fn of(run: &'a Run) -> Report<'a> {
         let is_stored = run.judged && !run.directory.as_os_str().is_empty();
-        let read = is_stored.then(|| read_json::<StoredFindings>(&run.directory.join(FILE)));
+        let read = is_stored.then(|| read_json::<StoredFindings>(&RunFile::Findings.of(&run.directory)));
         let (findings, problem) = match read {
             Some(Ok(Some(stored))) => (stored.checks, None),
             other => (
@@ -131,7 +130,10 @@ impl<'a> Report<'a> {
         });
         let unread = self.timeline().problem.iter();
         let unread = unread.map(|why| {
-            format!("Roles are from the metrics and logs, since {NODES_FILE} can't be read: {why}.")
+            format!(
+                "Roles are from the metrics and logs, since {} can't be read: {why}.",
+                RunFile::Nodes.name()
+            )
         });
         let warnings = WARNINGS
             .iter()

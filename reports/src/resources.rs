@@ -7,9 +7,6 @@ use partita_history::FaultEvent;
 use partita_history::fault_span::Injection;
 use serde::{Deserialize, Serialize};
 
-/// Its name in a run directory.
-pub const FILE: &str = "resources.jsonl";
-
 /// A pool or a cache grows with the first faults, too.
 const FAULTS_MIN: usize = 3;
 /// A node reacts to a healing within so many nanoseconds.

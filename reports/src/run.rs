@@ -8,6 +8,7 @@
 //! resources.jsonl  the memory, descriptors and threads of the nodes
 //! nodes.jsonl      all that the nodes have said, for the checks of a cluster
 //! liveness.json    when a majority was healthy, and its longest outage
+//! evidence.json    what the run was to do, and what it saw beside the above
 //! verdict.json     one [`Summary`]
 //! findings.json    what the checks found besides their verdicts
 //! violation.json   if the run stopped at its first violation: its time, and the status of the nodes
@@ -18,7 +19,6 @@
 //!
 //! When a run is over, `history.jsonl`, `metrics.jsonl`, `nodes.jsonl` and `resources.jsonl` are compressed ([`crate::compression`]).
 
-mod run_file;
 mod weak_pass_advice;
 
 use std::collections::BTreeMap;
@@ -27,9 +27,9 @@ use partita_checker::run::FaultTally;
 use partita_checker::{Analysis, Verdict};
 use serde::{Deserialize, Serialize};
 
-pub use self::run_file::RunFile;
 #[expect(deprecated, reason = "its released path")]
 pub use crate::deprecated::count_faults;
+pub use crate::run_file::RunFile;
 
 /// The version of every JSON form: `verdict.json`, `run --json`, `check --json`. It grows when a member changes its
 /// meaning or goes away; members may be added at any time.
@@ -47,19 +47,6 @@ pub const DISK_AT_CRASH: &str = "disk at crash";
 /// The fact of a run that shrinking has kept: its steps, one on each line.
 #[doc(hidden)]
 pub const SHRUNK_STEPS: &str = "shrunk steps";
-
-/// The record of the nodes.
-#[doc(hidden)]
-pub const NODES_FILE: &str = "nodes.jsonl";
-/// The events that the nodes themselves have reported.
-#[doc(hidden)]
-pub const TRACE_FILE: &str = "trace.jsonl";
-/// What later commands must know of a run, beside its history.
-#[doc(hidden)]
-pub const CIRCUMSTANCES_FILE: &str = "circumstances.json";
-/// The file of the check of liveness.
-#[doc(hidden)]
-pub const LIVENESS_FILE: &str = "liveness.json";
 
 /// The name of the fact that holds the time on the run's clock at which clients were told to stop, as `12345 ms`.
 #[doc(hidden)]

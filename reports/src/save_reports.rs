@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 use partita_checker::findings::Findings;
 
 use crate::load_run::{LoadError, Run, load};
-use crate::report::{FILE, Report, StoredFindings};
+use crate::report::{Report, StoredFindings};
+use crate::run::RunFile;
 
 /// Reads a run directory, and writes its reports into it: see [`write_loaded`].
 ///
@@ -31,11 +32,11 @@ impl Report<'_> {
     #[doc(hidden)]
     pub fn write(&self) -> Result<PathBuf, LoadError> {
         let directory = &self.directory;
-        replace(&directory.join("junit.xml"), &self.junit())?;
+        replace(&RunFile::Junit.of(directory), &self.junit())?;
         if let Some(picture) = crate::svg::anomaly_svg(self, self.timeline()) {
-            replace(&directory.join("anomaly.svg"), &picture)?;
+            replace(&RunFile::Anomaly.of(directory), &picture)?;
         }
-        let path = directory.join("report.html");
+        let path = RunFile::Report.of(directory);
         replace(&path, &self.html())?;
         Ok(path)
     }
@@ -44,7 +45,7 @@ impl Report<'_> {
 /// Writes `findings.json`.
 #[doc(hidden)]
 pub fn write_findings(directory: &Path, findings: &[Findings]) -> Result<(), LoadError> {
-    let path = directory.join(FILE);
+    let path = RunFile::Findings.of(directory);
     let text = serde_json::to_string(&StoredFindings::of(findings));
     replace(&path, &text.map_err(|error| LoadError::io(&path)(error.into()))?)
 }

@@ -14,7 +14,7 @@ use crate::item_table;
 use crate::load_run::Run;
 use crate::missing_failover::failover_note;
 use crate::report::Report;
-use crate::run::times;
+use crate::run::{RunFile, times};
 
 /// The narrowest text that is still laid out, in columns.
 const WIDTH_MIN: usize = 40;
@@ -337,7 +337,7 @@ fn check(page: &mut Sheet, run: &Report<'_>, check: &Analysis) {
 
 fn foot(page: &mut Sheet, run: &Report<'_>, with_evidence: bool) {
     if !run.directory.as_os_str().is_empty() {
-        let report = run.directory.join("report.html");
+        let report = RunFile::Report.of(&run.directory);
         page.whole("report", &report.display().to_string());
     }
     for (name, text) in run.summary.evidence().filter(|_| with_evidence) {

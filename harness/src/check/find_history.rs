@@ -6,10 +6,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, bail};
 use partita_reports::compression;
+use partita_reports::run::RunFile;
 
 /// The names that Partita and Jepsen give a history. Each may also end in `.gz`.
 const HISTORIES: [&str; 6] = [
-    "history.jsonl",
+    RunFile::History.name(),
     "history.jsonl.zst",
     "history.json",
     "history.edn",

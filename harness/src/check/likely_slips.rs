@@ -4,8 +4,7 @@ use std::collections::BTreeSet;
 
 use partita_history::{History, OpId, Outcome, Value};
 
-/// A history that somebody wrote by hand may well be all concurrent, or have only reads of nothing.
-const BY_HAND_MAX: usize = 40;
+use crate::judge::echoes::BY_HAND_MAX;
 
 /// Why a pass is weak, if real time hardly orders any operations.
 pub(super) fn all_overlap(history: &History) -> Option<String> {
@@ -29,33 +28,6 @@ pub(super) fn keys_of_two_types(history: &History) -> Option<String> {
     ))
 }
 
-/// Why nothing can be said of transactions, if each has returned exactly what it was sent. A client that takes an echo of its request for
-/// the result is a far likelier cause than a store in which no read ever finds anything.
-pub(crate) fn only_echoes(history: &History) -> Option<String> {
-    let done = history
-        .operations()
-        .filter(|it| it.f == "txn" && it.outcome == Outcome::Ok);
-    let is_read = |part: &Value| part.items().first() == Some(&"r".into());
-    let (mut reads, mut writes) = (0, 0);
-    for transaction in done {
-        let parts = transaction.output.items();
-        if parts
-            .iter()
-            .any(|part| is_read(part) && !is_nothing(part.items().get(2)))
-        {
-            return None;
-        }
-        reads += parts.iter().filter(|part| is_read(part)).count();
-        writes += parts.iter().filter(|part| !is_read(part)).count();
-    }
-    (reads > BY_HAND_MAX && writes > 0).then(|| {
-        format!(
-            "none of {reads} reads in transactions found a value, as if the client took its own request for the result; `partita \
-             check-target` shows what is sent and answered"
-        )
-    })
-}
-
 /// A hint, if an operation that shows a violation looks like a timeout. Some recorders let those return nothing, after all others.
 pub(super) fn timeout_as_success(history: &History, culprit: OpId) -> Option<String> {
     let it = history
@@ -68,15 +40,12 @@ pub(super) fn timeout_as_success(history: &History, culprit: OpId) -> Option<Str
     })
 }
 
-fn is_nothing(read: Option<&Value>) -> bool {
-    read.is_none_or(|read| read.is_null() || *read == Value::List(Vec::new()))
-}
-
 #[cfg(test)]
 mod tests {
     use partita_history::Call;
 
     use super::*;
+    use crate::judge::echoes::only_echoes;
 
     fn history(call: impl Fn(u64) -> Call) -> History {
         History::from_calls((0..60).map(call)).unwrap()

@@ -5,29 +5,18 @@
 //!   [`detect_jepsen_workload`]: one in a store of Jepsen or Maelstrom is checked for what its workload promises.
 //! - [`initial`]: applies `--initial`. [`unread_columns`]: tries whether what was not read explains a violation.
 //! - [`likely_slips`]: signs that the history is not what its author meant.
-//! - [`cluster`] and [`liveness`] judge the [`node_record`] of a run, here and in the run itself.
-//! - [`late_work`]: takes back the violations that work in flight may explain, here and in a run. [`before_kill`]: the same for
-//!   a kill that is among the run's [`circumstances`].
+//! - [`of_run`]: has the judge read a stored run.
 
-pub(crate) mod before_kill;
 pub(crate) mod choose_model;
-pub(crate) mod circumstances;
-pub(crate) mod cluster;
 mod detect_jepsen_workload;
 mod find_history;
 mod initial;
 pub(crate) mod input;
-pub(crate) mod late_work;
-pub(crate) mod likely_slips;
-pub(crate) mod liveness;
+mod likely_slips;
 mod of_run;
 mod restore_maelstrom_polls;
-pub(crate) mod rewinds;
 mod run_settings;
-pub(crate) mod trace_file;
 mod unread_columns;
-
-pub(crate) use partita_reports::node_record;
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -35,17 +24,17 @@ use std::time::{Duration, Instant};
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Engine, Finding, FindingKind, ObjectLevel, Verdict, Witness};
 use partita_history::format::unread;
-use partita_reports::run::Summary;
 
 use crate::judge::history::{self, Allowances, Checkers};
 use crate::os::checker_budget::CheckerBudget;
 
+use crate::judge::circumstances::Circumstances;
+use crate::judge::late_work::Stop;
+use crate::judge::{self, cluster, earlier, echoes, trace_file};
 use crate::text::units;
 use crate::verdict::failure::Failure;
 use crate::verdict::{self, CheckKind, CheckResults};
 use choose_model::Interpretation;
-use circumstances::Circumstances;
-use late_work::Stop;
 use of_run::Results;
 
 /// How long to look for options that would make an invalid history valid.
@@ -172,7 +161,7 @@ fn check_history(
     let (evidence, known) = (input.run.as_ref().map(|it| &it.1), Circumstances::read(run)?);
     let allowances = match evidence {
         Some(evidence) => Allowances::new(evidence, &known),
-        None => run_settings::allowances(run, known),
+        None => earlier::allowances(run, known),
     };
     let began = Instant::now();
     // All that decides the exit code comes first: explanations and tables may use up the time.
@@ -196,14 +185,10 @@ fn check_history(
     results.checks.splice(..1, explained.first);
     (results.findings, results.witnesses) = (explained.findings, explained.witnesses);
     let deciding = &results.checks[verdict::deciding(&results.checks, "")];
-    let of_nodes = cluster::again::check(file, history, deciding, input.has_all_checks, &mut results.notes)?;
+    let of_nodes = earlier::nodes::check(file, history, deciding, input.has_all_checks, &mut results.notes)?;
     results.checks.extend(of_nodes.checks);
     if let Some(evidence) = evidence {
-        let undoubted = Summary {
-            checks: results.checks,
-            ..Summary::default()
-        };
-        results.checks = verdict::weigh(undoubted, &evidence.doubts).checks;
+        results.checks = judge::in_doubt(results.checks, evidence);
     }
     results.weaknesses = of_nodes.weaknesses;
     results
@@ -213,7 +198,7 @@ fn check_history(
         let unserved = "no operation succeeded while a fault was in force";
         (results.weaknesses).extend(input.nothing_succeeded_under_faults.then(|| unserved.to_owned()));
         results.weaknesses.extend(likely_slips::all_overlap(history));
-        results.weaknesses.extend(likely_slips::only_echoes(history));
+        results.weaknesses.extend(echoes::only_echoes(history));
     }
     Ok(results)
 }

@@ -1,6 +1,5 @@
 //! Reads how a run checked its history, so that checking it again defaults to the same model and isolation level.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::io::{BufRead, BufReader};
 use std::path::Path;
@@ -12,12 +11,9 @@ use partita_workloads::ordered_map::has_test_cases;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
-use super::circumstances::Circumstances;
-use super::late_work::{FinalReads, Work};
 use crate::judge::evidence::Evidence;
-use crate::judge::history::Allowances;
-use crate::judge::work_in_flight::{NOT_CONVERGED, NOT_SETTLED};
-use crate::os::{files, own_executable};
+
+use crate::os::own_executable;
 use crate::registry::consistency::Consistency;
 use crate::registry::name_lookup;
 use crate::script;
@@ -51,7 +47,6 @@ struct PlanFile {
 #[serde(default)]
 struct Summary {
     checks: Vec<Check>,
-    facts: BTreeMap<String, String>,
 }
 
 #[derive(Default, Deserialize)]
@@ -71,31 +66,8 @@ struct Isolation {
 pub(super) fn directory(path: &Path) -> &Path {
     let is_history = path
         .file_name()
-        .is_some_and(|it| it.to_string_lossy().starts_with("history.jsonl"));
+        .is_some_and(|it| it.to_string_lossy().starts_with(RunFile::History.name()));
     path.parent().filter(|_| is_history).unwrap_or(path)
-}
-
-/// What a run without evidence knows that can take a violation back. Earlier versions stored most of that only in words.
-pub(super) fn allowances(run: &Path, known: Circumstances) -> Allowances {
-    let Summary { mut facts, .. } = files::read_json(&RunFile::Verdict.of(run)).unwrap_or_default();
-    let began = facts.get(partita_reports::FINAL_READS_BEGAN);
-    let began = began.and_then(|it| {
-        it.strip_suffix(" ms")?
-            .parse::<u64>()
-            .ok()?
-            .checked_mul(1_000_000)
-    });
-    let in_doubt = facts.remove(NOT_SETTLED).zip(known.final_reads_began.or(began));
-    Allowances {
-        key_prefix: known.key_prefix,
-        unpromised_kill: known.unpromised_kill,
-        final_reads: in_doubt.map(|(why, began_ns)| FinalReads {
-            began_ns,
-            work: Work::InDoubt(why),
-        }),
-        unsettled: facts.remove(NOT_CONVERGED),
-        has_users_client: false,
-    }
 }
 
 /// Whether the test cases of a killed run have keys such as `life-1/k1`. Its plan does not say that they are on no map.
@@ -113,8 +85,8 @@ impl RunSettings {
     /// Reads the settings from the directory of a history file.
     pub(crate) fn beside(history: &Path, evidence: Option<&Evidence>) -> RunSettings {
         let read = |name: &str| fs::read_to_string(history.with_file_name(name)).unwrap_or_default();
-        let planned: PlanFile = toml::from_str(&read("plan.toml")).unwrap_or_default();
-        let summary: Summary = serde_json::from_str(&read("verdict.json")).unwrap_or_default();
+        let planned: PlanFile = toml::from_str(&read(RunFile::Plan.name())).unwrap_or_default();
+        let summary: Summary = serde_json::from_str(&read(RunFile::Verdict.name())).unwrap_or_default();
         // Checks of the nodes have no keys, and no model of ours.
         let is_of_history = |check: &&Check| !check.keys.is_empty() || Model::by_name(&check.model).is_some();
         let stored = summary.checks.iter().filter(is_of_history);

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use partita_checker::linter;
 use partita_checker::{DescribedStep, Finding, Model, Severity, Verdict, Witness};
 use partita_history::{History, printable};
-use partita_reports::run::Tested;
+use partita_reports::run::{RunFile, Tested};
 
 use super::terminal::{BOLD, WEAK, fitted, is_verbose, painted};
 use super::{Failure, print, print_json, print_painted, say, units};
@@ -264,7 +264,7 @@ impl CheckedFile<'_> {
                 .collect();
         }
         let mut findings = self.findings.clone();
-        if self.file.join("plan.toml").exists() {
+        if RunFile::Plan.of(&self.file).exists() {
             let secrets = crate::verdict::secrets::Secrets::of(&run);
             if secrets.hide_in_run(&mut run) {
                 secrets.hide_in(&mut findings);

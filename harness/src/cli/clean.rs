@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use partita_checker::Verdict;
 use partita_nemesis::clean::Removed;
+use partita_reports::run::RunFile;
 
 use super::{Failure, print, say, units};
 use crate::run::directory;
@@ -29,7 +30,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         print(&format!(
             "{} was killed before it had a verdict; removed its nodes' data; `partita check {}` checks what it recorded\n",
             run.display(),
-            run.join("history.jsonl").display()
+            RunFile::History.of(&run).display()
         ));
     }
     if arguments.runs_dir.is_dir() {

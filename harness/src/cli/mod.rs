@@ -64,6 +64,7 @@ use clap::{
     ArgMatches, Command, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum as _,
 };
 use partita_checker::Verdict;
+use partita_reports::run::RunFile;
 
 use crate::os::own_executable;
 use crate::text::console;
@@ -254,7 +255,7 @@ fn run_meant(matches: &ArgMatches) -> Option<&Path> {
         .ids()
         .filter(|id| its.value_source(id.as_str()) == Some(ValueSource::DefaultValue));
     let mut paths = defaults.filter_map(|id| its.get_raw(id.as_str())?.next().map(Path::new));
-    paths.find(|path| path.is_absolute() && path.join("verdict.json").is_file())
+    paths.find(|path| path.is_absolute() && RunFile::Verdict.of(&path).is_file())
 }
 
 /// Runs the command, and prints its error if it fails.

@@ -8,7 +8,7 @@ use std::time::Instant;
 use anyhow::anyhow;
 use partita_checker::Verdict;
 use partita_nemesis::sandbox::{self, EnterError};
-use partita_reports::run::Summary;
+use partita_reports::run::{RunFile, Summary};
 
 use super::{Failure, config_file, last_run, say, terminal};
 use crate::judge::evidence::Identity;
@@ -248,7 +248,7 @@ fn json(summary: &Summary, directory: &Path) -> serde_json::Value {
         "not_exercised": summary.not_exercised,
         "bytes": files::size(directory).ok(),
         "run_dir": directory.display().to_string(),
-        "report": directory.join("report.html").display().to_string(),
+        "report": RunFile::Report.of(directory).display().to_string(),
         "target": summary.target,
         "workload": summary.workload,
         "defect": summary.defect,

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_checker::Verdict;
+use partita_reports::run::RunFile;
 
 use super::{Failure, print, say};
 use crate::nights::serve::server;
@@ -33,7 +34,7 @@ pub(super) fn serve(dir: &Path, listen: SocketAddr) -> Result<Verdict, Failure> 
         let dir = dir.display();
         usage!("`{dir}` is not a readable directory")
     })?;
-    if dir.join("verdict.json").is_file() {
+    if RunFile::Verdict.of(&dir).is_file() {
         say("this is one run: open its report.html, or serve its parent directory");
     }
     let runtime = crate::os::runtime::start(2, "the server")?;

@@ -10,6 +10,7 @@ use partita_checker::transactions::Level;
 use partita_checker::{Anomaly, Model, Verdict};
 use partita_generator::possible_fault::{ALL_FUNCTIONS, FUNCTIONS};
 use partita_history::{jsonl, printable};
+use partita_reports::run::RunFile;
 use partita_simulator::{Scenario, Violation};
 
 use self::status_line::StatusLine;
@@ -77,7 +78,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     if let Some(seed) = arguments.seed {
         return of_seed(arguments, seed);
     }
-    if what.join("plan.toml").is_file() {
+    if RunFile::Plan.of(&what).is_file() {
         return of_run(arguments);
     }
     if !what.exists() {
@@ -214,7 +215,7 @@ fn text_of_history(
 }
 
 fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let plan = Plan::read(&arguments.what.join("plan.toml")).map_err(Failure::Usage)?;
+    let plan = Plan::read(&RunFile::Plan.of(&arguments.what)).map_err(Failure::Usage)?;
     crate::run::subprocess::use_environment_of(&arguments.what).map_err(Failure::Usage)?;
     let original = Original::read(&arguments.what).map_err(Failure::Usage)?;
     let run = arguments.what.display();

@@ -10,10 +10,10 @@ use partita_checker::{Analysis, Check, InputError, Model, Options, Witness};
 use partita_history::History;
 
 use super::evidence::Evidence;
-use crate::check::circumstances::{Circumstances, UnpromisedKill};
-use crate::check::late_work::{Correction, FinalReads};
-use crate::check::rewinds::{Rewind, deciding_branch};
-use crate::check::{before_kill, likely_slips};
+use super::{before_kill, echoes};
+use crate::judge::circumstances::{Circumstances, UnpromisedKill};
+use crate::judge::late_work::{Correction, FinalReads};
+use crate::judge::rewinds::{Rewind, deciding_branch};
 use crate::os::checker_budget::CheckerBudget;
 use crate::script;
 
@@ -82,7 +82,7 @@ pub(crate) fn check<T>(
     let budget = new_budget();
     let whole = Check::new(history, models[0], &checkers.options);
     let branch = deciding_branch(whole, &Rewind::of_run(run, history)?, &|| budget.is_spent())?;
-    let echoes = (allowances.has_users_client).then(|| likely_slips::only_echoes(history));
+    let echoes = (allowances.has_users_client).then(|| echoes::only_echoes(history));
     let judge = |model, wants_permanent_loss, budget: &CheckerBudget| {
         let stop = || budget.is_spent();
         let check = Check {

@@ -4,22 +4,32 @@
 //! It reads nothing but that directory, so it needs neither the plan's target nor Linux, and it writes nothing.
 //!
 //! - [`evidence`] is what a run stores for it, with what was [`expected`] of the run.
-//! - [`history`] checks the history, and [`checks`] all the rest.
+//!   The [`circumstances`] have its crashes and logged errors. [`earlier`] reads the runs that have no evidence.
+//! - [`history`] checks the history. It allows for [`rewinds`], [`late_work`], [`echoes`] and what came [before a kill](before_kill).
+//! - [`checks`] judges all the rest. [`cluster`] and [`liveness`] read the record of the nodes for it, and the [`trace_file`].
 //! - [`gossip_stats`], [`work_in_flight`] and [`failed_final_reads`] are parts of the evidence, with their meaning.
 //! - [`remarks`], [`lints`], [`broken_clients`], [`expiring_keys`] and [`actual_message_latency`] advise the user, and decide nothing.
 
 mod actual_message_latency;
+mod before_kill;
 pub(crate) mod broken_clients;
 mod checks;
+pub(crate) mod circumstances;
+pub(crate) mod cluster;
 pub(crate) mod earlier;
+pub(crate) mod echoes;
 pub(crate) mod evidence;
 pub(crate) mod expected;
 mod expiring_keys;
 pub(crate) mod failed_final_reads;
 pub(crate) mod gossip_stats;
 pub(crate) mod history;
+pub(crate) mod late_work;
 mod lints;
+pub(crate) mod liveness;
 pub(crate) mod remarks;
+pub(crate) mod rewinds;
+pub(crate) mod trace_file;
 pub(crate) mod work_in_flight;
 
 use std::path::Path;
@@ -30,12 +40,12 @@ use partita_history::History;
 use partita_reports::run::{RunFile, Summary};
 
 use self::checks::{Case, Measured};
+use self::circumstances::Circumstances;
 use self::evidence::{Evidence, Identity};
 use self::expected::Expected;
 use self::gossip_stats::{Figures, StableLatency};
 use self::history::{Allowances, Checkers};
-use crate::check::circumstances::Circumstances;
-use crate::check::liveness::{self, Liveness};
+use self::liveness::Liveness;
 use crate::os::files;
 use crate::verdict::{self, CheckKind, CheckResults, Doubt, EndReason};
 
@@ -119,6 +129,15 @@ pub(crate) fn add_doubt(run: &Path, summary: Summary, doubt: &Doubt) -> anyhow::
         evidence.write(run)?;
     }
     Ok(verdict::weigh(summary, std::slice::from_ref(doubt)))
+}
+
+/// The results of only some checks of a run, with the doubts that further runs have cast on them.
+pub(crate) fn in_doubt(checks: Vec<Analysis>, evidence: &Evidence) -> Vec<Analysis> {
+    let undoubted = Summary {
+        checks,
+        ..Summary::default()
+    };
+    verdict::weigh(undoubted, &evidence.doubts).checks
 }
 
 /// Stores that other runs start, in a run whose cluster has crashed at its start. Returns the verdict that follows.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::check::late_work::Work;
+use crate::judge::late_work::Work;
 
 /// The fact of a run that has [`Work::InDoubt`].
 pub(crate) const NOT_SETTLED: &str = "not settled";

@@ -20,8 +20,6 @@ pub(crate) const SHRINKING: &str = "shrinking";
 
 /// The crash points that a run, or the shards of a hunt, have seen and visited.
 pub(crate) const CRASH_POINTS: &str = "crash-points.json";
-/// What the test cases of a run have tried.
-pub(crate) const TEST_CASES: &str = "lives.json";
 
 /// The folder that marks a run of `maelstrom test`, for the same reason.
 pub(crate) const NODE_LOGS: &str = "node-logs";

@@ -6,6 +6,7 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use partita_generator::faults::PlannedFault;
 use partita_nemesis::fault::Set;
+use partita_reports::run::RunFile;
 use serde::Deserialize;
 
 use super::kind::Load;
@@ -143,7 +144,7 @@ impl Plan {
     pub(crate) fn of_run(run: &Path, target: &str) -> anyhow::Result<Plan> {
         Plan::of(RunRequest {
             target: target.into(),
-            ..Plan::read(&run.join("plan.toml"))?.to_request()
+            ..Plan::read(&RunFile::Plan.of(run))?.to_request()
         })
     }
 

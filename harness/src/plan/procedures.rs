@@ -142,6 +142,6 @@ mod tests {
     #[test]
     fn checks_know_each_fault_that_rewinds() {
         let names = fault::ALL.iter().filter(|it| rewinds(**it)).map(|it| it.name());
-        assert_eq!(Vec::from_iter(names), crate::check::rewinds::FAULTS);
+        assert_eq!(Vec::from_iter(names), crate::judge::rewinds::FAULTS);
     }
 }

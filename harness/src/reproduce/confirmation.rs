@@ -13,8 +13,8 @@ use partita_checker::Verdict;
 use partita_reports::run::{RunFile, Summary};
 
 use super::{exact_replay, on_ext4};
-use crate::check::circumstances::Circumstances;
 use crate::judge;
+use crate::judge::circumstances::Circumstances;
 use crate::os::files;
 use crate::plan::Plan;
 use crate::run::control;

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::Context;
 use partita_checker::Verdict;
 use partita_history::printable;
-use partita_reports::run::Summary;
+use partita_reports::run::{RunFile, Summary};
 use partita_targets::{MESSAGES, RecordedMessage};
 
 use super::violations;
@@ -126,12 +126,12 @@ pub(super) fn run_in_real_time(
 }
 
 fn summary(run: &Path) -> anyhow::Result<Summary> {
-    files::read_json(&run.join("verdict.json"))
+    files::read_json(&RunFile::Verdict.of(run))
 }
 
 /// Runs the plan of a run that has failed once more, and says whether that went the same way.
 pub(super) fn run_again(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> String {
-    let (folder, file) = (run.join(FOLDER), run.join("plan.toml"));
+    let (folder, file) = (run.join(FOLDER), RunFile::Plan.of(run));
     let again = || -> anyhow::Result<PathBuf> {
         let words = [
             "run".as_ref(),
@@ -298,7 +298,7 @@ pub(crate) fn event(record: &RecordedMessage) -> String {
 
 /// The history of a run, which is packed once the run has its report.
 pub(crate) fn history(run: &Path) -> anyhow::Result<Box<dyn BufRead>> {
-    let file = File::open(run.join("history.jsonl")).or_else(|_| File::open(run.join("history.jsonl.gz")));
+    let file = File::open(RunFile::History.of(run)).or_else(|_| File::open(run.join("history.jsonl.gz")));
     let lines = file.and_then(|file| partita_history::format::decompressed(BufReader::new(file)));
     lines.with_context(|| format!("can't read the history of `{}`", run.display()))
 }

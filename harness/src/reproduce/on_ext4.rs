@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::ensure;
 use partita_checker::Verdict;
 use partita_history::counted;
-use partita_reports::run::Summary;
+use partita_reports::run::{RunFile, Summary};
 
 use super::violations;
 use crate::os::files;
@@ -32,14 +32,14 @@ pub(super) fn confirm(run: &Path, is_cancelled: &dyn Fn() -> bool) -> String {
 }
 
 fn try_it(run: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow::Result<String> {
-    let summary = |run: &Path| files::read_json::<Summary>(&run.join("verdict.json"));
+    let summary = |run: &Path| files::read_json::<Summary>(&RunFile::Verdict.of(run));
     let first = summary(run)?;
     ensure!(
         first.duration_ms <= DURATION_MAX_MS,
         "the run is too long to repeat; shrink it, and run the small plan"
     );
     // The file has the faults as they really came.
-    let plan = Plan::read(&run.join("plan.toml"))?;
+    let plan = Plan::read(&RunFile::Plan.of(run))?;
     let (folder, began, mut runs, mut passes) = (run.join(FOLDER), Instant::now(), 0, 0);
     while runs < RUNS_MIN || runs < RUNS_MAX && began.elapsed() < TIME {
         let mut request = plan.to_request();

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::Context;
 use partita_checker::Verdict;
-use partita_reports::run::Summary;
+use partita_reports::run::{RunFile, Summary};
 
 use crate::os::files;
 use crate::os::own_executable::quoted;
@@ -26,7 +26,7 @@ pub(crate) struct Original {
 impl Original {
     /// The result of a run; none if it was killed before it had a verdict.
     pub(crate) fn read(run: &Path) -> anyhow::Result<Option<Original>> {
-        let path = run.join("verdict.json");
+        let path = RunFile::Verdict.of(run);
         if path.try_exists().is_ok_and(|exists| !exists) {
             return Ok(None);
         }
@@ -82,7 +82,7 @@ pub(crate) fn replay(
     let run = super::small_run::find(&run)
         .filter(|_| !changed.is_empty())
         .unwrap_or(run);
-    let file = run.join("plan.toml");
+    let file = RunFile::Plan.of(&run);
     let plan = Plan::read(&file).map_err(Failure::Usage)?;
     subprocess::use_environment_of(&run).map_err(Failure::Usage)?;
     let original = Original::read(&run).map_err(Failure::Usage)?;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use partita_history::{FaultOutcome, FaultPhase, History, Operation, Outcome, clock, counted};
 use partita_reports::hit::{Hit, Message, What};
-use partita_reports::run::Summary;
+use partita_reports::run::{RunFile, Summary};
 
 use crate::os::files;
 use crate::plan::{Plan, Until};
@@ -52,7 +52,7 @@ type Event = (i64, Turn, String);
 pub(crate) fn replay_until(run: &Path, until: Until, runs_dir: &Path) -> Result<Stopped, Failure> {
     // `latest` will soon point to another run.
     let original = run.canonicalize().unwrap_or_else(|_| run.to_owned());
-    let file = original.join("plan.toml");
+    let file = RunFile::Plan.of(&original);
     let plan = Plan::read(&file).map_err(Failure::Usage)?;
     if !plan.virtual_time {
         return Err(usage!(
@@ -79,7 +79,7 @@ pub(crate) fn replay_until(run: &Path, until: Until, runs_dir: &Path) -> Result<
 }
 
 fn gather(run_dir: PathBuf, original: &Path, nodes: &[String], until: Until) -> anyhow::Result<Stopped> {
-    let summary: Summary = files::read_json(&run_dir.join("verdict.json"))?;
+    let summary: Summary = files::read_json(&RunFile::Verdict.of(&run_dir))?;
     let history = partita_reports::history(&run_dir)?.unwrap_or_default();
     let mut events = messages(&run_dir, nodes)?;
     // If the load has not begun, times count from the first message.

@@ -6,7 +6,7 @@ use partita_checker::{Analysis, Anomaly, Verdict};
 use partita_history::printable;
 use partita_reports::run::Summary;
 
-use crate::check::circumstances::{Circumstances, Crash};
+use crate::judge::circumstances::{Circumstances, Crash};
 use crate::judge::earlier;
 use crate::judge::evidence::Evidence;
 use crate::run::observe::assertions;

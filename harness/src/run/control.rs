@@ -14,13 +14,13 @@ use partita_reports::{Report, Run};
 
 use super::clients::{CALLS, Calls};
 use super::subprocess;
-use crate::check::cluster::forgotten_term;
-use crate::check::node_record::NodeRecord;
+use crate::judge::cluster::forgotten_term;
 use crate::os::files;
 use crate::plan::{Load, OnViolation, Plan};
 use crate::verdict::groups::trigger::{Need, STOP, with_milder};
 use crate::verdict::secrets::Secrets;
 use crate::verdict::{CheckKind, Doubt};
+use partita_reports::node_record::NodeRecord;
 
 /// The folder of a control that has failed, in that of its run or hunt.
 const FOLDER: &str = "control";

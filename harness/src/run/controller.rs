@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use partita_reports::run::RunFile;
+
 use super::clock::supervised;
 use super::cluster::program_fingerprints::Programs;
 use super::cluster::setup::RunContext;
@@ -14,7 +16,7 @@ use crate::verdict::failure::Failure;
 
 /// Conducts the test of the run in this directory. It returns only if that fails to begin.
 pub(crate) fn main(directory: PathBuf, is_impatient: bool, quiet: bool) -> Result<(), Failure> {
-    let mut plan = Plan::read_for_run(&directory.join("plan.toml"))?;
+    let mut plan = Plan::read_for_run(&RunFile::Plan.of(&directory))?;
     plan.is_impatient = is_impatient;
     let programs = Programs::locate(&plan)?;
     partita_nemesis::virtual_servers::begin_test();

@@ -10,6 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use partita_checker::Verdict;
 use partita_history::printable;
+use partita_reports::run::RunFile;
 
 use super::driver::{Driver, Turn};
 use super::tally::{Ending, Summary, Tally};
@@ -145,7 +146,10 @@ impl NodeSearch<'_> {
             self.driver.is_interrupted,
         )?;
         ensure!(outcome.verdict != Verdict::HarnessFailure, "{}", outcome.reason);
-        let (run, plan) = (&outcome.run_dir, files::read(&outcome.run_dir.join("plan.toml"))?);
+        let (run, plan) = (
+            &outcome.run_dir,
+            files::read(&RunFile::Plan.of(&outcome.run_dir))?,
+        );
         fs::remove_dir_all(run).with_context(|| format!("can't remove `{}`", run.display()))?;
         Ok(Tried { outcome, plan })
     }
@@ -163,7 +167,7 @@ impl NodeSearch<'_> {
         let Some((&seed, tried)) = failed.or(first.filter(|_| self.keeps_first)) else {
             return Ok(());
         };
-        let file = scratch.join("plan.toml");
+        let file = RunFile::Plan.of(scratch);
         files::save(&file, &tried.plan)?;
         let mut words = vec!["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
         words.extend(

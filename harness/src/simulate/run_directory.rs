@@ -9,7 +9,7 @@ use anyhow::{Context, bail};
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Verdict};
 use partita_history::{Event, FaultEvent, History, OpEvent, Outcome, jsonl};
-use partita_reports::run::{FORMAT, Metric, Summary};
+use partita_reports::run::{FORMAT, Metric, RunFile, Summary};
 use partita_simulator::{EventKind, Recorded, Scenario, TraceEvent, Violation};
 use partita_workloads::Workload;
 
@@ -97,11 +97,11 @@ impl RunDirectory {
                 jsonl::write(&mut fault_lines, event)?;
             }
         }
-        write(&path.join("history.jsonl"), lines)?;
-        write(&path.join("faults.jsonl"), fault_lines)?;
-        write(&path.join("metrics.jsonl"), metrics(recorded)?)?;
+        write(&RunFile::History.of(&path), lines)?;
+        write(&RunFile::Faults.of(&path), fault_lines)?;
+        write(&RunFile::Metrics.of(&path), metrics(recorded)?)?;
         let diagram = diagram::diagram(&scenario.protocol, run);
-        write(&path.join("messages.json"), serde_json::to_vec(&diagram)?)?;
+        write(&RunFile::Messages.of(&path), serde_json::to_vec(&diagram)?)?;
         scenario_file::save(scenario, &path.join("scenario.json"))?;
         for (node, log) in logs(&recorded.events) {
             let folder = path.join("nodes").join(node);

@@ -22,7 +22,7 @@ use partita_checker::run::count_faults;
 use partita_checker::{Analysis, Model, ObjectLevel, Verdict};
 use partita_history::{History, Outcome, counted};
 use partita_reports::Report;
-use partita_reports::run::{Outcomes, Rate, Summary, Tested};
+use partita_reports::run::{Outcomes, Rate, RunFile, Summary, Tested};
 
 pub(crate) use self::check_kinds::{CheckKind, EndReason};
 pub(crate) use self::doubt::Doubt;
@@ -211,7 +211,11 @@ fn reason_for_pass(summary: &Summary) -> String {
 
 /// Writes `verdict.json`.
 pub(crate) fn write(directory: &Path, summary: &Summary) -> anyhow::Result<()> {
-    files::write(directory, "verdict.json", &serde_json::to_string_pretty(summary)?)
+    files::write(
+        directory,
+        RunFile::Verdict.name(),
+        &serde_json::to_string_pretty(summary)?,
+    )
 }
 
 /// Writes the reports, and meanwhile compresses the history, for as long as the result of `time_compression` lives. Returns

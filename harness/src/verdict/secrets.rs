@@ -10,6 +10,7 @@ use std::io::{self, BufReader, Write};
 use std::path::Path;
 
 use partita_history::{History, Value, format, jsonl};
+use partita_reports::run::RunFile;
 use partita_reports::{LoadError, Run, compression};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -35,7 +36,7 @@ pub(crate) struct Secrets {
 impl Secrets {
     /// Those of the environment and of the run's definition, and those that the system has shown under a telling name.
     pub(crate) fn of(run: &Run) -> Secrets {
-        let definition = fs::read_to_string(run.directory.join("definition.toml")).ok();
+        let definition = fs::read_to_string(RunFile::Definition.of(&run.directory)).ok();
         let environment =
             std::env::vars_os().map(|(name, value)| format!("{}={}", name.display(), value.display()));
         let lines = definition
@@ -84,7 +85,7 @@ impl Secrets {
     pub(crate) fn given(directory: &Path) -> Secrets {
         Secrets::of(&Run {
             directory: directory.to_owned(),
-            plan: fs::read_to_string(directory.join("plan.toml")).ok(),
+            plan: fs::read_to_string(RunFile::Plan.of(directory)).ok(),
             ..Run::default()
         })
     }
@@ -190,7 +191,7 @@ impl Secrets {
     }
 
     fn history(&self, run: &Path) -> Option<History> {
-        let file = File::open(compression::find(&run.join("history.jsonl"))?).ok()?;
+        let file = File::open(compression::find(&RunFile::History.of(run))?).ok()?;
         let text = io::read_to_string(format::decompressed(BufReader::new(file)).ok()?).ok()?;
         let hidden = text.lines().filter_map(|line| {
             let mut event = serde_json::from_str(line).ok()?;

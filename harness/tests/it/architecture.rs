@@ -1,6 +1,7 @@
 //! The architecture: which crates and modules may depend on which.
 
 mod imports;
+mod one_judge;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -323,8 +324,8 @@ fn what_renders_findings_calls_no_check() {
         "harness/src/verdict",
     ];
     let files = [
-        "harness/src/run/observe/gossip_stats.rs",
-        "harness/src/run/checks/thresholds.rs",
+        "harness/src/judge/gossip_stats.rs",
+        "harness/src/judge/checks/thresholds.rs",
     ];
     let all = folders
         .iter()
@@ -368,6 +369,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "text statistics",
             "os script",
             "registry verdict",
+            "judge",
             "plan check simulate",
             "run",
             "reproduce nights",

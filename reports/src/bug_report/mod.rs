@@ -10,7 +10,7 @@ use crate::headline::Headline;
 use crate::markdown::{cause, describe, paragraph, table};
 use crate::markup::{escape_markdown as plain, fence};
 use crate::report::Report;
-use crate::run::{DISK_AT_CRASH, SHRUNK_STEPS, Summary};
+use crate::run::{DISK_AT_CRASH, RunFile, SHRUNK_STEPS, Summary};
 use crate::{anomaly_context, display, history_queries, view};
 
 /// The longest page, in bytes. GitHub takes 65,536 characters.
@@ -404,7 +404,7 @@ fn programs(out: &mut String, attached: &Attachments, most: usize) {
             out,
             "The definition says how nodes are started, and what clients send.",
         );
-        folded(out, "definition.toml", "toml", definition, most / 2);
+        folded(out, RunFile::Definition.name(), "toml", definition, most / 2);
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 
 use partita_checker::Verdict;
+use partita_reports::run::RunFile;
 use serde_json::json;
 
 use super::super::terminal::painted;
@@ -104,7 +105,7 @@ pub(super) fn main(
         let shrink = command(&["shrink".into(), run.display().to_string()]);
         print(&format!(
             "  shrink: {shrink}\n  report: {}\n",
-            quoted_path(&run.join("report.html"))
+            quoted_path(&RunFile::Report.of(&run))
         ));
     }
     print(&groups.text());

@@ -9,6 +9,7 @@ use std::net::ToSocketAddrs;
 use std::path::Path;
 
 use partita_checker::Verdict;
+use partita_reports::run::RunFile;
 
 use self::test_flags::TestFlags;
 use super::{Failure, print, run, say, serve};
@@ -100,7 +101,7 @@ fn test(flags: &TestFlags) -> Result<Verdict, Failure> {
         flags.warnings().for_each(|warning| say(&warning));
     }
     if flags.print_command {
-        print(&format!("{}\n", plan.command(Path::new("plan.toml"))));
+        print(&format!("{}\n", plan.command(Path::new(RunFile::Plan.name()))));
         return Ok(Verdict::Valid);
     }
     if flags.test_count > 1 && flags.repetition.is_none() {

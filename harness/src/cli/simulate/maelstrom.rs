@@ -7,6 +7,7 @@ use anyhow::{Context, ensure};
 use partita_checker::Verdict;
 use partita_generator::guided_faults::{LATENCY_MS, Tactic};
 use partita_history::printable;
+use partita_reports::run::RunFile;
 use serde_json::json;
 
 use super::arguments::Arguments;
@@ -185,7 +186,7 @@ fn text(arguments: &Arguments, totals: &Totals) -> String {
     if let Some((seed, kept)) = &totals.kept {
         text += &format!(
             "report of seed {seed}: {}\n",
-            kept.run_dir.join("report.html").display()
+            RunFile::Report.of(&kept.run_dir).display()
         );
         if kept.verdict == Verdict::Invalid {
             let second = kept.facts.get(exact_replay::FACT).map_or("", String::as_str);
@@ -220,7 +221,7 @@ fn json(arguments: &Arguments, totals: &Totals) -> serde_json::Value {
         "cluster_seconds": totals.virtual_ms as f64 / 1e3,
         "wall_seconds": totals.tally.wall.as_secs_f64(),
         "run_dir": kept.map(|run| run.display().to_string()),
-        "report": kept.map(|run| run.join("report.html").display().to_string()),
+        "report": kept.map(|run| RunFile::Report.of(&run).display().to_string()),
     });
     json_result(verdict, members)
 }

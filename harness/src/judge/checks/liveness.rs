@@ -1,4 +1,4 @@
-//! Gives a run the results of the [check of liveness](crate::check::liveness), or says why there are none.
+//! Gives a run the results of the [check of liveness](crate::judge::liveness), or says why there are none.
 
 use partita_reports::run::OUTAGE;
 

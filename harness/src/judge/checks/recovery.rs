@@ -3,7 +3,7 @@
 use partita_history::{FaultPhase, Outcome};
 
 use super::{Case, unparsed_read_responses, unreadable_keys};
-use crate::check::cluster::recovery_failure::RecoveryFailure;
+use crate::judge::cluster::recovery_failure::RecoveryFailure;
 use crate::judge::evidence::Evidence;
 use crate::judge::{broken_clients, remarks};
 use crate::verdict::CheckOutcome::{self, Invalid, Undecided};

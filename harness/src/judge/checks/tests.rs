@@ -5,7 +5,7 @@ use partita_generator::faults::PlannedFault;
 use partita_history::{Call, Event, FaultEvent, FaultOutcome};
 
 use super::*;
-use crate::check::cluster::recovery_failure::RecoveryFailure;
+use crate::judge::cluster::recovery_failure::RecoveryFailure;
 use crate::judge::failed_final_reads::FailedReads;
 use crate::plan::Plan;
 use crate::plan::tests::plan;
@@ -65,6 +65,7 @@ fn verdict(plan: &Plan, history: &History, seen: &Seen, check: Verdict) -> (Verd
         |it: &Evidence| -> Evidence { serde_json::from_str(&serde_json::to_string(it).unwrap()).unwrap() };
     let mut evidence = stored(&seen.evidence);
     (evidence.expected, evidence.load.ok) = (plan.expected(history), 99);
+    evidence.run.nodes.clone_from(&plan.nodes);
     let (summary, _) = decide(&Case {
         evidence: &stored(&evidence),
         circumstances: &seen.circumstances,
@@ -318,7 +319,7 @@ fn an_unpromised_kill_excuses_only_a_later_exit() {
     for (time, expected) in [(4, Verdict::Unknown), (6, Verdict::Invalid)] {
         let mut seen = with_exits(&[(1, "exit status: 1")], 5, &rich_history());
         let node = "n1".into();
-        seen.circumstances.unpromised_kill = Some(crate::check::circumstances::UnpromisedKill { node, time });
+        seen.circumstances.unpromised_kill = Some(crate::judge::circumstances::UnpromisedKill { node, time });
         let (judged, why) = verdict(&plan, &rich_history(), &seen, Verdict::Valid);
         assert_eq!(judged, expected, "{why}");
     }

@@ -3,7 +3,7 @@
 use partita_checker::Verdict;
 
 use super::Case;
-use crate::check::late_work::Work;
+use crate::judge::late_work::Work;
 use crate::judge::work_in_flight::{RAISE_LIMIT, Settling, seconds};
 use crate::verdict::{CheckOutcome, Held};
 

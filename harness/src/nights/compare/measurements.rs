@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use partita_checker::Verdict;
 use partita_history::History;
-use partita_reports::run::Summary;
+use partita_reports::run::{RunFile, Summary};
 use serde::Deserialize;
 
 use crate::nights::matrix_run::directory::MatrixDir;
@@ -98,7 +98,7 @@ impl Side {
 
     /// A recorded run, which gives a single pair: its seconds are not independent of each other.
     pub(crate) fn of_run(directory: &Path) -> anyhow::Result<Side> {
-        let summary: Summary = files::read_json(&directory.join("verdict.json"))?;
+        let summary: Summary = files::read_json(&RunFile::Verdict.of(directory))?;
         let mut side = Side::new(&directory.display().to_string());
         side.judged(summary.verdict);
         side.measure("the run", directory, summary.rate.ok)?;
@@ -128,7 +128,7 @@ struct Load {
 
 impl Load {
     fn read(directory: &Path) -> anyhow::Result<Load> {
-        let path = directory.join("plan.toml");
+        let path = RunFile::Plan.of(directory);
         toml::from_str(&files::read(&path)?).with_context(|| format!("`{}`", path.display()))
     }
 }

@@ -2,6 +2,7 @@
 
 use partita_checker::Verdict;
 use partita_reports::junit_xml::{Outcome, Suite};
+use partita_reports::run::RunFile;
 
 use super::directory::MatrixDir;
 use super::summary::MatrixSummary;
@@ -24,7 +25,7 @@ pub(super) fn junit(dir: &MatrixDir, summary: &MatrixSummary) -> String {
             let worst = done.worst_attempt();
             let mut details = format!("reproduce: {}\nrun: ", worst.map_or("", |it| &it.command));
             if let Some(run) = worst.and_then(|it| it.run.as_ref()) {
-                let report = directory.join(run).join("report.html");
+                let report = directory.join(run).join(RunFile::Report.name());
                 details += &format!("{}\nreport: {}", run.display(), report.display());
             }
             Outcome::of(

@@ -8,6 +8,7 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
 use partita_checker::Verdict;
+use partita_reports::run::RunFile;
 use rustix::fs::{SeekFrom, seek};
 use rustix::io::Errno;
 
@@ -133,7 +134,7 @@ fn version(shard: &MatrixDir, done: &TestResult) -> Option<String> {
 
 /// The version of the target in this run directory, if it can be compared between machines.
 pub(crate) fn target_version(run: &Path) -> Option<String> {
-    let verdict: serde_json::Value = files::read_json(&run.join("verdict.json")).ok()?;
+    let verdict: serde_json::Value = files::read_json(&RunFile::Verdict.of(run)).ok()?;
     // A definition that can't ask for the version has the path of its program there.
     verdict["facts"][files::TARGET_VERSION]
         .as_str()

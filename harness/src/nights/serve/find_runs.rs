@@ -9,7 +9,7 @@ use std::time::SystemTime;
 
 use partita_checker::Verdict;
 use partita_history::format;
-use partita_reports::run::{FaultCount, Outcomes, Rate};
+use partita_reports::run::{FaultCount, Outcomes, Rate, RunFile};
 use serde::Deserialize;
 
 use super::url::encode;
@@ -165,7 +165,7 @@ impl RunIndex {
     /// The median and the 99th percentile of a run's latency, in milliseconds, if it has a history.
     pub(super) fn latency(&self, row: &RunRow) -> Option<(f64, f64)> {
         let open = |name: &str| open_file(&self.root, &format!("{}/{name}", row.path)).ok();
-        let file = open("history.jsonl").or_else(|| open("history.jsonl.gz"))?;
+        let file = open(RunFile::History.name()).or_else(|| open("history.jsonl.gz"))?;
         let options = format::Options {
             cut_short: true,
             ..format::Options::default()
@@ -219,7 +219,7 @@ fn started(name: &str) -> Option<String> {
 
 /// Whether a path is a run directory. A real run has a plan, a simulated one has messages.
 pub(super) fn is_run(root: &File, path: &str) -> bool {
-    has(root, path, "plan.toml") || has(root, path, "messages.json")
+    has(root, path, RunFile::Plan.name()) || has(root, path, RunFile::Messages.name())
 }
 
 /// Whether a path is `WORKLOAD/TIME`, a run of `maelstrom test`, and not something inside another run.

@@ -17,6 +17,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use partita_reports::run::RunFile;
 use rustix::fs::FileType;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc};
@@ -185,11 +186,13 @@ fn is_page(root: &File, path: &str) -> bool {
         [_] => None,
         ["runs", _] => Some(""),
         [matrix, "runs", _] => Some(*matrix),
-        [_, _] => return ["report.html", "messages.svg"].contains(&name) && is_in_store(root, home),
+        [_, _] => return [RunFile::Report.name(), "messages.svg"].contains(&name) && is_in_store(root, home),
         _ => return false,
     };
     match name {
-        "report.html" => is_run(root, home) && matrix_around.is_none_or(|matrix| has_runs(root, matrix)),
+        _ if name == RunFile::Report.name() => {
+            is_run(root, home) && matrix_around.is_none_or(|matrix| has_runs(root, matrix))
+        }
         "index.html" => has_runs(root, home) && matrix_around.is_none(),
         _ => false,
     }

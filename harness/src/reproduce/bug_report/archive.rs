@@ -8,20 +8,27 @@ use anyhow::Context;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use partita_nemesis::diagnostics::DATA_AT_CRASH;
+use partita_reports::run::RunFile;
 use tar::{Builder, EntryType, Header};
 
+use super::SMALL_PLAN;
 use super::programs::Programs;
-use super::{PLAN, SMALL_PLAN};
 use crate::os::safe_open::{Entry, entries, open_directory, open_in};
 use crate::os::tar_archive;
-use crate::run::directory::{DEFINITION, DIAGNOSTICS_FOLDER};
+use crate::run::directory::DIAGNOSTICS_FOLDER;
 use crate::run::finish::used_files;
 use crate::run::virtual_time::environment;
 
 /// A larger log or history is left out, in bytes.
 const FILE_MAX: u64 = 64 << 20;
 /// The files of a run that hold paths of this machine, and of which the archive has other forms.
-const REPLACED: [&str; 5] = [PLAN, SMALL_PLAN, DEFINITION, used_files::FILE, environment::FILE];
+const REPLACED: [&str; 5] = [
+    RunFile::Plan.name(),
+    SMALL_PLAN,
+    RunFile::Definition.name(),
+    used_files::FILE,
+    environment::FILE,
+];
 
 /// Writes these texts, the programs and the run below the folder `top`. Returns the files of the run that were too large.
 pub(super) fn write(

@@ -22,7 +22,7 @@ use anyhow::Context;
 use partita_checker::Verdict;
 use partita_reports::Report;
 use partita_reports::bug_report::{self, Attachments, Repeats, Supply};
-use partita_reports::run::Summary;
+use partita_reports::run::{RunFile, Summary};
 use serde::Deserialize;
 
 use self::portable_plan::StoredPlan;
@@ -30,7 +30,7 @@ use self::programs::Programs;
 use super::small_run::{self, SMALL_PLAN};
 use super::{exact_replay, on_ext4};
 use crate::os::{files, own_executable};
-use crate::run::directory::{DEFINITION, DIAGNOSTICS_FOLDER, node_directory};
+use crate::run::directory::{DIAGNOSTICS_FOLDER, node_directory};
 use crate::run::finish::after_verdict::is_plain_pass;
 use crate::run::finish::used_files::{self, UsedFiles};
 use crate::run::virtual_time::environment::{self, Environment};
@@ -41,7 +41,6 @@ use crate::verdict::secrets::{Secrets, load_hidden};
 
 /// What `shrink` and `hunt` leave in the directory of a run.
 const REPEATS: &str = "repeats.json";
-const PLAN: &str = "plan.toml";
 
 /// The most that a tracker takes as an attachment: GitHub's limit, in bytes.
 const ATTACHMENT_MAX: u64 = 25_000_000;
@@ -79,7 +78,7 @@ pub(crate) fn write(run: &Report<'_>, into: &Path) -> Result<Written, Failure> {
         return write_about(run, &directory, found, into);
     };
     let mut shrunk = load_hidden(&small).map_err(Failure::usage)?;
-    let original: Summary = files::read_json(&found.join("verdict.json")).map_err(Failure::Usage)?;
+    let original: Summary = files::read_json(&RunFile::Verdict.of(&found)).map_err(Failure::Usage)?;
     for name in [on_ext4::FACT, exact_replay::FACT, exact_replay::REAL_TIME] {
         let fact = original
             .facts
@@ -97,14 +96,16 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
     let at = |name: &str| Some(directory.join(name)).filter(|path| path.exists());
     let result = |name: &str| Some(found.join(name)).filter(|path| path.exists());
     let read = || -> anyhow::Result<_> {
-        let original = StoredPlan::read(&directory.join(PLAN))?;
+        let original = StoredPlan::read(&RunFile::Plan.of(directory))?;
         let small = result(SMALL_PLAN)
             .map(|path| StoredPlan::read(&path))
             .transpose()?;
         let small = small.map(|small| small.with_scripts_of(&original));
         let repeats = result(REPEATS).map(|path| files::read_json::<StoredRepeats>(&path));
         let used = result(used_files::FILE).map(|path| files::read_json::<UsedFiles>(&path));
-        let definition = at(DEFINITION).map(|path| files::read(&path)).transpose()?;
+        let definition = at(RunFile::Definition.name())
+            .map(|path| files::read(&path))
+            .transpose()?;
         let used = used.transpose()?;
         let programs = Programs::find(definition.as_deref(), &original.named_files(), used.as_ref())?;
         Ok((
@@ -118,7 +119,7 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
     let (original, small, repeats, used, programs) = read().map_err(Failure::Usage)?;
     let smallest = small.as_ref().unwrap_or(&original);
     // If the shrunk run is the one that is told, `original` is its plan.
-    let first = StoredPlan::read(&found.join(PLAN))
+    let first = StoredPlan::read(&RunFile::Plan.of(found))
         .map_err(Failure::Usage)?
         .with_scripts_of(&original);
     let has_moved = smallest.is_virtual() && !first.is_virtual();
@@ -158,14 +159,20 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
             "repeat.sh".to_owned(),
             repeat_script::text(&run.summary, &attached, has_moved),
         ),
-        (PLAN.to_owned(), smallest.portable(&programs, ".")?),
-        (format!("run/{PLAN}"), original.portable(&programs, "..")?),
+        (
+            RunFile::Plan.name().to_owned(),
+            smallest.portable(&programs, ".")?,
+        ),
+        (
+            format!("run/{}", RunFile::Plan.name()),
+            original.portable(&programs, "..")?,
+        ),
     ];
     texts.extend(
         programs
             .definition
             .clone()
-            .map(|text| (DEFINITION.to_owned(), text)),
+            .map(|text| (RunFile::Definition.name().to_owned(), text)),
     );
     if has_moved {
         texts.push(("real-time-plan.toml".to_owned(), first.portable(&programs, ".")?));
@@ -205,7 +212,7 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
 fn refuse_unfit(run: &Report<'_>, directory: &Path) -> Result<(), Failure> {
     let why = if directory.join("scenario.json").is_file() {
         "is a simulated run; send its scenario.json, which repeats it exactly"
-    } else if !directory.join(PLAN).is_file() {
+    } else if !RunFile::Plan.of(directory).is_file() {
         "has no plan.toml, so nothing could repeat it"
     } else if !run.judged {
         "was ended before it had a verdict; repeat it with `partita replay`"

@@ -8,13 +8,13 @@ use partita_generator::milestone::Milestone;
 use partita_history::counted;
 use partita_nemesis::fault::{self, Failpoint};
 use partita_reports::bug_report::Schedule;
+use partita_reports::run::RunFile;
 use partita_workloads::ordered_map::has_test_cases;
 
 use super::programs::Programs;
 use crate::os::files;
 use crate::plan::RunRequest;
 use crate::reproduce::starts;
-use crate::run::directory::DEFINITION;
 
 pub(super) struct StoredPlan(RunRequest);
 
@@ -61,7 +61,7 @@ impl StoredPlan {
         // The plan has the text of that file.
         request.forms = None;
         if programs.definition.is_some() {
-            request.target = format!("{top}/{DEFINITION}");
+            request.target = format!("{top}/{}", RunFile::Definition.name());
         }
         let place = |path: &Path| Some(format!("{top}/{}", programs.place(path)?));
         for path in request.binary.iter_mut().chain(&mut request.binary_b) {

@@ -8,8 +8,8 @@ use partita_history::History;
 use partita_reports::run::Summary;
 
 use super::{rewrite, stored};
-use crate::check::circumstances::Circumstances;
 use crate::judge;
+use crate::judge::circumstances::Circumstances;
 use crate::plan::Plan;
 
 /// Whether this run has failed in that way, and waits for another to start.

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use partita_checker::Anomaly;
 use partita_history::{FaultPhase, ReadError};
-use partita_reports::run::Summary;
+use partita_reports::run::{RunFile, Summary};
 
 use crate::os::files;
 use crate::plan::Plan;
@@ -66,7 +66,7 @@ pub(super) struct Violations(Summary, Vec<Violation>);
 
 impl Violations {
     pub(super) fn read(run: &Path, plan: &Plan) -> anyhow::Result<Violations> {
-        let summary = files::read_json(&run.join("verdict.json"))?;
+        let summary = files::read_json(&RunFile::Verdict.of(run))?;
         let all = violations::of(run, &summary, plan.workload.object());
         Ok(Violations(summary, all))
     }
@@ -128,7 +128,7 @@ impl Violations {
             return Ok(None);
         };
         run.clone_into(&mut sighting.run);
-        let file = run.join("faults.jsonl");
+        let file = RunFile::Faults.of(run);
         sighting.faults = spans(&files::read(&file)?, self.0.duration_ms)
             .with_context(|| format!("`{}`", file.display()))?;
         sighting.hits = hits::read(run);

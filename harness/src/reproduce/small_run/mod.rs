@@ -8,7 +8,7 @@ use std::{fs, io};
 
 pub(super) use partita_reports::cause::SMALL_PLAN;
 use partita_reports::cause::{self, Cause, Established};
-use partita_reports::run::{FORMAT, SHRUNK_STEPS, Summary};
+use partita_reports::run::{FORMAT, RunFile, SHRUNK_STEPS, Summary};
 
 use super::starts;
 use crate::os::files;
@@ -38,8 +38,8 @@ pub(super) fn keep(
     let write = || {
         files::remove(folder)?;
         copy_run(run, folder)?;
-        let mut summary: Summary = files::read_json(&folder.join("verdict.json"))?;
-        let file = from_here(folder).join("plan.toml").display().to_string();
+        let mut summary: Summary = files::read_json(&RunFile::Verdict.of(folder))?;
+        let file = from_here(folder).join(RunFile::Plan.name()).display().to_string();
         summary.command = command(&["run".into(), "--plan".into(), file]);
         if plan.steps.is_some() {
             summary.facts.insert(SHRUNK_STEPS.into(), lines(plan).join("\n"));
@@ -48,14 +48,14 @@ pub(super) fn keep(
         let mut kept = load_hidden(folder)?;
         kept.messages = traffic::diagram(folder, &kept.summary, &kept.history).or(kept.messages);
         if let Some(diagram) = &kept.messages {
-            files::write(folder, "messages.json", &serde_json::to_string(diagram)?)?;
+            files::write(folder, RunFile::Messages.name(), &serde_json::to_string(diagram)?)?;
         }
         let cause = cause_of(&kept, plan, passed)?;
         files::write(folder, cause::FILE, &serde_json::to_string_pretty(&cause)?)?;
         anyhow::Ok(partita_reports::write_loaded(&kept)?)
     };
     let report = write().inspect_err(|_| drop(files::remove(folder)))?;
-    if let Some(original) = folder.parent().filter(|it| it.join("report.html").is_file()) {
+    if let Some(original) = folder.parent().filter(|it| RunFile::Report.of(&it).is_file()) {
         // The kept run is of use without the link, too.
         let _ = load_hidden(original).and_then(|it| partita_reports::write_loaded(&it));
     }
@@ -112,8 +112,8 @@ fn find_test_case(run: &Path) -> Option<PathBuf> {
     };
     let small = test_case(run.join(SMALL_PLAN))?;
     let is_kept = |folder: &PathBuf| {
-        test_case(folder.join("plan.toml")).as_ref() == Some(&small)
-            && files::read_json::<Summary>(&folder.join("verdict.json"))
+        test_case(RunFile::Plan.of(folder)).as_ref() == Some(&small)
+            && files::read_json::<Summary>(&RunFile::Verdict.of(folder))
                 .is_ok_and(|it| crate::judge::earlier::is_shrunk_test_case(&it))
     };
     let folders = fs::read_dir(run).ok()?.flatten().map(|it| it.path());

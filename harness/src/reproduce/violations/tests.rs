@@ -4,8 +4,8 @@ use partita_nemesis::UnexpectedExit;
 use partita_target::{TargetFacts, stack_trace};
 
 use super::*;
-use crate::check::circumstances::BrokenInvariant;
-use crate::check::cluster::recovery_failure::RecoveryFailure;
+use crate::judge::circumstances::BrokenInvariant;
+use crate::judge::cluster::recovery_failure::RecoveryFailure;
 use crate::run::observe::{crash, logged_errors};
 use crate::verdict::NOT_RECOVERED;
 use crate::verdict::secrets::Secrets;

@@ -6,11 +6,11 @@ use std::path::Path;
 
 use partita_history::printable;
 use partita_nemesis::{Cluster, CommandSpec};
+use partita_reports::run::RunFile;
 
 use super::setup::RunContext;
 use crate::os::files::TARGET_VERSION;
 use crate::registry::target_and_fault_lookup::folder_of_definition;
-use crate::run::directory::DEFINITION;
 
 /// Prints the checksum of the program `$0`, which stands for the version where a definition has no command for that.
 const CHECKSUM: &str = r#"sum=$(cksum <"$(command -v "$0")") && echo "$0 (cksum ${sum%% *})""#;
@@ -61,7 +61,8 @@ fn question(run: &RunContext<'_>) -> Option<CommandSpec> {
                 ["agent", "--version-of", plan.target.name()],
             ));
         }
-        if let Some((words, surroundings)) = partita_targets::version_command(&run.directory.join(DEFINITION))
+        if let Some((words, surroundings)) =
+            partita_targets::version_command(&RunFile::Definition.of(&run.directory))
         {
             let (program, arguments) = words.split_first()?;
             return Some(CommandSpec {

@@ -11,7 +11,7 @@ use std::time::Duration;
 use anyhow::Context;
 use futures_util::future::{join_all, try_join_all};
 use partita_nemesis::fault;
-use partita_reports::run::Metric;
+use partita_reports::run::{Metric, RunFile};
 use partita_reports::timeline;
 use partita_targets::{BoxFuture, Checksum, Node, Observer, Role, Status, Target};
 use tokio::sync::watch;
@@ -19,7 +19,7 @@ use tokio::task::JoinHandle;
 
 use super::line_counter::LineCounter;
 use super::replica_progress::ReplicaProgress;
-use crate::check::cluster::recovery_failure::RecoveryFailure;
+use crate::judge::cluster::recovery_failure::RecoveryFailure;
 use crate::run::lock;
 use crate::run::observe::recorder::Recorder;
 use partita_reports::node_record::{Event, Sample};
@@ -155,7 +155,7 @@ impl StatusPoller {
     pub(crate) fn start_recording(self: &Arc<Self>, directory: &Path, recorder: &Arc<Recorder>) -> Recording {
         let (stop, stopped) = watch::channel(false);
         let (poller, recorder) = (Arc::clone(self), Arc::clone(recorder));
-        let path = directory.join("metrics.jsonl");
+        let path = RunFile::Metrics.of(directory);
         let task = tokio::spawn(async move {
             let file = File::create_new(path).context("can't create metrics.jsonl")?;
             // Each node is polled separately, so that one that does not answer doesn't delay the others.

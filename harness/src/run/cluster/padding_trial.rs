@@ -12,7 +12,7 @@ use partita_nemesis::Cluster;
 use partita_target::padding::{BYTES_MIN, Padding};
 use partita_targets::{Client, ClientOptions, Completion, Reads, Request};
 
-use crate::check::circumstances::Circumstances;
+use crate::judge::circumstances::Circumstances;
 use crate::plan::Plan;
 use crate::run::clients::{ClientFactory, prefixed};
 use crate::run::cluster::setup::RunContext;

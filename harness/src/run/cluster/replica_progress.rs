@@ -1,6 +1,6 @@
 //! Follows each node's position, by its status or by its checksum, and finds the nodes that stay behind.
 
-use crate::check::cluster::recovery_failure::{LAGS, LEADS_BEHIND, RecoveryFailure};
+use crate::judge::cluster::recovery_failure::{LAGS, LEADS_BEHIND, RecoveryFailure};
 
 /// The positions of all nodes, from one source. Times are on the run's clock.
 #[derive(Clone, Debug, Default)]

@@ -21,7 +21,7 @@ use super::node_status::StatusPoller;
 use super::setup::RunContext;
 use super::supervision::Restarter;
 use super::{fresh_start, padding_trial, supervision};
-use crate::check::circumstances::Circumstances;
+use crate::judge::circumstances::Circumstances;
 use crate::run::clients::operation_dispatch::Operations;
 use crate::run::clients::restarts::Restarts;
 use crate::run::clients::{ClientFactory, Clients};

@@ -7,7 +7,7 @@ use std::path::Path;
 use partita_reports::log_times::{FILE, Length};
 use partita_reports::run::Summary;
 
-use crate::check::circumstances::Circumstances;
+use crate::judge::circumstances::Circumstances;
 
 /// A shorter log stays whole.
 const LONG: u64 = 16 << 20;

@@ -13,14 +13,13 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::Context;
 use partita_nemesis::diagnostics::{DATA_AT_CRASH, EARLIER_CRASHES};
+use partita_reports::run::RunFile;
 
 use crate::os::files::{DYING, create_unique, point_latest, remove};
 use crate::plan::{Plan, RunRequest};
 use crate::script::{self, modules::with_modules};
 use crate::text::units::stamp;
 
-/// The definition of the target, if it has one.
-pub(crate) const DEFINITION: &str = "definition.toml";
 /// In a node's directory: what was collected before it was stopped.
 pub(crate) const DIAGNOSTICS_FOLDER: &str = "diagnostics";
 
@@ -55,11 +54,11 @@ pub(crate) fn create(
         fs::create_dir_all(node_directory(&directory, node).join("data")).with_context(cannot)?;
     }
     if let Some(definition) = plan.target.facts().definition {
-        fs::write(directory.join(DEFINITION), definition).with_context(cannot)?;
+        fs::write(RunFile::Definition.of(&directory), definition).with_context(cannot)?;
     }
     copy_scripts(plan, &directory).context("the script can't be copied into the run")?;
     let text = plan_text(plan, plan.to_request())?;
-    let mut file = File::create_new(directory.join("plan.toml")).with_context(cannot)?;
+    let mut file = File::create_new(RunFile::Plan.of(&directory)).with_context(cannot)?;
     file.write_all(text.as_bytes())
         .and_then(|()| file.lock())
         .with_context(cannot)?;
@@ -106,7 +105,7 @@ fn copy_scripts(plan: &Plan, run: &Path) -> io::Result<()> {
 fn plan_text(plan: &Plan, mut options: RunRequest) -> anyhow::Result<String> {
     // The run keeps its own copy of the definition, in case the original changes.
     if plan.target.facts().definition.is_some() {
-        DEFINITION.clone_into(&mut options.target);
+        RunFile::Definition.name().clone_into(&mut options.target);
     }
     for (option, path) in options.scripts_mut() {
         if let Some(copy) = place_of_script(option, Path::new(path)) {
@@ -121,7 +120,7 @@ fn plan_text(plan: &Plan, mut options: RunRequest) -> anyhow::Result<String> {
 /// # Errors
 /// When it can't be written.
 pub(super) fn replace_plan(run: &Path, plan: &Plan, carried_out: RunRequest) -> anyhow::Result<()> {
-    let (new, path) = (run.join(".plan.toml"), run.join("plan.toml"));
+    let (new, path) = (run.join(".plan.toml"), RunFile::Plan.of(run));
     let text = plan_text(plan, carried_out)?;
     let replace = || {
         let mut file = File::create(&new)?;
@@ -167,10 +166,10 @@ pub(crate) fn remove_data(run: &Path) -> io::Result<()> {
 pub(crate) fn killed(runs: &Path) -> Vec<PathBuf> {
     let deadline = Instant::now() + DYING;
     let dead = |run: &PathBuf| {
-        if run.join("verdict.json").exists() || !run.join("nodes").is_dir() {
+        if RunFile::Verdict.of(run).exists() || !run.join("nodes").is_dir() {
             return false;
         }
-        let Ok(plan) = File::open(run.join("plan.toml")) else {
+        let Ok(plan) = File::open(RunFile::Plan.of(run)) else {
             return false;
         };
         loop {

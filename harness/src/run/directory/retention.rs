@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use partita_checker::Verdict;
+use partita_reports::run::RunFile;
 use serde::Deserialize;
 
 use crate::os::files;
@@ -34,7 +35,10 @@ struct StoredVerdict {
 }
 
 /// The plan and the result whose presence marks a finished run or matrix run.
-const OVER: [(&str, &str); 2] = [("plan.toml", "verdict.json"), ("night.json", "result.json")];
+const OVER: [(&str, &str); 2] = [
+    (RunFile::Plan.name(), RunFile::Verdict.name()),
+    ("night.json", "result.json"),
+];
 
 impl Retention {
     /// Removes the oldest finished runs and matrix runs. Links are never followed. `own` is the one that is just ending, which

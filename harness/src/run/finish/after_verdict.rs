@@ -8,7 +8,7 @@ use std::path::Path;
 use anyhow::Context;
 use partita_checker::Verdict;
 use partita_history::History;
-use partita_reports::run::Summary;
+use partita_reports::run::{RunFile, Summary};
 use partita_reports::{Report, Run};
 
 use super::{message_diagram, used_files};
@@ -29,7 +29,11 @@ pub(crate) fn load(directory: &Path, summary: Summary, history: History, warn: W
     let draw = || match message_diagram::diagram(directory, &summary, &history)
         .context("can't draw the messages")?
     {
-        Some(diagram) => files::write(directory, "messages.json", &serde_json::to_string(&diagram)?),
+        Some(diagram) => files::write(
+            directory,
+            RunFile::Messages.name(),
+            &serde_json::to_string(&diagram)?,
+        ),
         None => Ok(()),
     };
     warn(draw());

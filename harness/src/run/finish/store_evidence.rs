@@ -4,9 +4,9 @@ use partita_history::History;
 use partita_nemesis::Cluster;
 
 use super::teardown::{self, Ends};
-use crate::check::circumstances::Circumstances;
-use crate::check::liveness::{Conditions, Impairment};
+use crate::judge::circumstances::Circumstances;
 use crate::judge::evidence::{Evidence, Load};
+use crate::judge::liveness::{Conditions, Impairment};
 use crate::plan::Plan;
 use crate::run::cluster::setup::RunContext;
 use crate::run::observe::impairments;
@@ -49,7 +49,7 @@ pub(crate) fn store(
     Ok(history)
 }
 
-/// All that the [check of liveness](crate::check::liveness) needs beside the history and the record of the nodes.
+/// All that the [check of liveness](crate::judge::liveness) needs beside the history and the record of the nodes.
 fn conditions(
     plan: &Plan,
     history: &History,

@@ -10,7 +10,7 @@ use partita_history::printable;
 use partita_nemesis::{Cluster, UnexpectedExit};
 use partita_reports::run::{CRASH, EXCUSED_EXITS};
 
-use crate::check::circumstances::{Circumstances, Crash, LoggedError, UnpromisedKill};
+use crate::judge::circumstances::{Circumstances, Crash, LoggedError, UnpromisedKill};
 use crate::judge::evidence::{Exits, Load, Logs, Recovery};
 use crate::os::files;
 use crate::run::cluster::setup::RunContext;

@@ -8,6 +8,7 @@ use anyhow::{Context, anyhow, bail};
 use futures_util::future::{LocalBoxFuture, OptionFuture};
 use partita_history::{FaultOutcome, FaultPhase};
 use partita_nemesis::{Cluster, schedule};
+use partita_reports::run::RunFile;
 use tokio::sync::watch;
 
 use super::node_events::NodeEvents;
@@ -280,7 +281,7 @@ async fn save_violation(run: &RunContext<'_>, live: &LiveCluster, alarm: &Alarm)
         "nodes": live.status.statuses(&live.recorder).await,
     });
     let text = serde_json::to_string_pretty(&moment)?;
-    files::write(&run.directory, "violation.json", &text)
+    files::write(&run.directory, RunFile::Violation.name(), &text)
 }
 
 /// The processor time that the controller has used so far.

@@ -4,7 +4,7 @@ use nix::sys::signal::Signal;
 use partita_nemesis::UnexpectedExit;
 use partita_target::stack_trace::{Trace, functions_of_record, is_fatal};
 
-use crate::check::circumstances::Crash;
+use crate::judge::circumstances::Crash;
 use crate::text::log_templates::error_template;
 use crate::verdict::secrets::Secrets;
 

@@ -8,6 +8,7 @@ use partita_nemesis::event::{Event, Kind, has_words};
 use partita_nemesis::hits::{self as raw, Cause};
 use partita_nemesis::{Cluster, fault};
 use partita_reports::hit::{Exchange, FILE, Hit, Message, Stall, What};
+use partita_reports::run::RunFile;
 
 use super::seen::TimeZero;
 use crate::os::files;
@@ -95,7 +96,7 @@ pub(crate) fn stalls(cluster: &Cluster, began: Instant) -> Vec<Hit> {
 
 /// The events of faults in a run. It has none if it was stopped before its load.
 pub(crate) fn faults(run: &Path) -> Vec<FaultEvent> {
-    let text = std::fs::read(run.join("faults.jsonl")).unwrap_or_default();
+    let text = std::fs::read(RunFile::Faults.of(run)).unwrap_or_default();
     jsonl::read(text.as_slice(), true).map_or(Vec::new(), |it| it.faults)
 }
 

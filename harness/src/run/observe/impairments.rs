@@ -7,7 +7,7 @@ use partita_history::fault_span::Injection;
 use partita_history::{FaultEvent, FaultOutcome, History};
 use partita_nemesis::fault::{self, Capability};
 
-use crate::check::liveness::Impairment;
+use crate::judge::liveness::Impairment;
 use crate::plan::Plan;
 
 pub(crate) fn of(plan: &Plan, history: &History) -> Vec<Impairment> {

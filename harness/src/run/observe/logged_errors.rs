@@ -15,7 +15,7 @@ use partita_target::stack_trace::{self, PANIC_SIGNS, Trace};
 use regex::bytes::RegexBuilder;
 
 use super::sanitizers::{self, SIGNALS, SIGNS, UNDEFINED};
-use crate::check::circumstances::LoggedError;
+use crate::judge::circumstances::LoggedError;
 
 /// A log is searched in pieces of about this size, and a report is read up to the next.
 const PIECE: u64 = 1 << 20;

@@ -14,7 +14,6 @@ use partita_history::fault_span::FaultDetails;
 use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
 use partita_nemesis::Cluster;
 use partita_reports::run::RunFile;
-use partita_reports::run::{NODES_FILE, TRACE_FILE};
 use tokio::time::Instant;
 
 use crate::run::lock;
@@ -47,9 +46,9 @@ impl Recorder {
     /// Records into `directory`, which must exist. The clock starts now.
     pub(crate) fn new(directory: &Path) -> io::Result<Self> {
         let inner = Inner {
-            history: File::create_new(directory.join("history.jsonl"))?,
-            faults: File::create_new(directory.join("faults.jsonl"))?,
-            nodes: File::create_new(directory.join(NODES_FILE))?,
+            history: File::create_new(RunFile::History.of(directory))?,
+            faults: File::create_new(RunFile::Faults.of(directory))?,
+            nodes: File::create_new(RunFile::Nodes.of(directory))?,
             trace: None,
             line: Vec::new(),
             index: 0,
@@ -108,7 +107,9 @@ impl Recorder {
         let line = serde_json::to_string(line).map_err(io::Error::from);
         let mut inner = lock(&self.inner);
         if let Err(error) = line.and_then(|it| inner.nodes.write_all((it + "\n").as_bytes())) {
-            inner.broken.get_or_insert(format!("{NODES_FILE}: {error}"));
+            inner
+                .broken
+                .get_or_insert(format!("{}: {error}", RunFile::Nodes.name()));
         }
         // The statuses keep the time going while all clients wait.
         inner.tell_time(|| self.now());
@@ -174,7 +175,8 @@ impl Inner {
         if let Some(trace) = &mut self.trace
             && let Err(error) = trace.write_all(clock_line(time()).as_bytes())
         {
-            self.broken.get_or_insert(format!("{TRACE_FILE}: {error}"));
+            self.broken
+                .get_or_insert(format!("{}: {error}", RunFile::Trace.name()));
         }
     }
 

@@ -12,7 +12,8 @@ use std::time::Duration;
 use anyhow::Context;
 use partita_kernel::procfs;
 use partita_nemesis::Cluster;
-use partita_reports::resources::{FILE, Sample};
+use partita_reports::resources::Sample;
+use partita_reports::run::RunFile;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -67,7 +68,8 @@ impl Sampling {
         cluster: &Arc<Cluster>,
         recorder: &Arc<Recorder>,
     ) -> anyhow::Result<Sampling> {
-        let mut sampler = Sampler::new(plan, run, cluster).with_context(|| format!("can't create {FILE}"))?;
+        let mut sampler = Sampler::new(plan, run, cluster)
+            .with_context(|| format!("can't create {}", RunFile::Resources.name()))?;
         let mut logs = LogArrivals::new(plan, cluster);
         let (recorder, (stop, mut stopped)) = (Arc::clone(recorder), oneshot::channel());
         let task = async move {
@@ -98,7 +100,9 @@ impl Sampling {
 
     pub(crate) async fn stop(self) -> anyhow::Result<Hindrances> {
         drop(self.0);
-        self.1.await?.with_context(|| format!("can't write {FILE}"))
+        self.1
+            .await?
+            .with_context(|| format!("can't write {}", RunFile::Resources.name()))
     }
 }
 
@@ -109,8 +113,11 @@ impl Sampler {
         let unnamed =
             |path: &Path| File::create_new(path).and_then(|file| fs::remove_file(path).map(|()| file));
         Ok(Sampler {
-            nodes: Some(Arc::clone(cluster))
-                .zip(is_local.then(|| File::create_new(run.join(FILE))).transpose()?),
+            nodes: Some(Arc::clone(cluster)).zip(
+                is_local
+                    .then(|| File::create_new(RunFile::Resources.of(run)))
+                    .transpose()?,
+            ),
             canary: (is_local && plan.promises_liveness())
                 .then(|| unnamed(&run.join("canary")))
                 .transpose()?,

@@ -3,7 +3,7 @@
 use partita_history::printable;
 use partita_target::stack_trace::{FUNCTIONS, is_own};
 
-use crate::check::circumstances::{LoggedError, RACE};
+use crate::judge::circumstances::{LoggedError, RACE};
 
 /// The first line of each report has one of these.
 pub(super) const SIGNS: [&str; 3] = ["WARNING: DATA RACE", "Sanitizer: ", UNDEFINED];

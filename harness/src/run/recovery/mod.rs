@@ -27,7 +27,7 @@ use super::cluster::startup::LiveCluster;
 use super::lock;
 use super::observe::node_diagnostics;
 use super::watchers::online_checker::OnlineChecker;
-use crate::check::cluster::recovery_failure::RecoveryFailure;
+use crate::judge::cluster::recovery_failure::RecoveryFailure;
 use crate::judge::evidence::Recovery;
 use crate::judge::failed_final_reads::FailedReads;
 use crate::judge::work_in_flight::Settling;

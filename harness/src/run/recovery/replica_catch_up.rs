@@ -6,9 +6,9 @@ use std::time::Duration;
 use partita_targets::Contents;
 use tokio::time::{Instant, sleep};
 
-use crate::check::cluster::members;
-use crate::check::cluster::recovery_failure::RecoveryFailure;
-use crate::check::cluster::replica_agreement::{self, Look};
+use crate::judge::cluster::members;
+use crate::judge::cluster::recovery_failure::RecoveryFailure;
+use crate::judge::cluster::replica_agreement::{self, Look};
 use crate::judge::evidence::Recovery;
 use crate::run::cluster::node_status::StatusPoller;
 use crate::run::cluster::replica_progress::ReplicaProgress;

@@ -12,7 +12,7 @@ use partita_targets::Request;
 use tokio::time::{Instant, sleep};
 
 use super::settling;
-use crate::check::late_work::Trial;
+use crate::judge::late_work::Trial;
 use crate::judge::work_in_flight::Settling;
 use crate::os::checker_budget::until;
 use crate::run::clients::prefixed;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_nemesis::Cluster;
-use partita_reports::run::TRACE_FILE;
+use partita_reports::run::RunFile;
 
 use crate::plan::{Load, Plan};
 
@@ -12,7 +12,7 @@ use crate::plan::{Load, Plan};
 pub(crate) fn path(plan: &Plan, run: &Path) -> Option<PathBuf> {
     let facts = plan.target.facts();
     (facts.writes_trace && facts.image.is_none() && plan.placement.is_local() && plan.load() == Load::Clients)
-        .then(|| run.join(TRACE_FILE))
+        .then(|| RunFile::Trace.of(run))
 }
 
 pub(crate) fn begin(plan: &Plan, run: &Path, cluster: &Cluster) -> anyhow::Result<()> {

@@ -18,7 +18,7 @@ use super::one_run::{self, Broken, Finished};
 use super::room::Room;
 use super::saved_state::{Corpus, Schedule, StoredViolation};
 use super::steering::{Steering, with_aimed_crashes};
-use crate::check::circumstances::Circumstances;
+use crate::judge::circumstances::Circumstances;
 use crate::nights::matrix_run::merge::target_version;
 use crate::os::files;
 use crate::plan::Plan;

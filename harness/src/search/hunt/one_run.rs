@@ -8,6 +8,7 @@ use anyhow::anyhow;
 use partita_checker::Verdict;
 use partita_history::{FaultOutcome, FaultPhase};
 use partita_reports::Run;
+use partita_reports::run::RunFile;
 use partita_targets::RecordedMessage;
 
 use super::capacity::Capacity;
@@ -16,7 +17,7 @@ use super::offered;
 use super::reached::Reached;
 use super::saved_state::{RunResult, WEAK};
 use super::warnings::{Warnings, WorstOutages};
-use crate::check::liveness::Stored;
+use crate::judge::liveness::Stored;
 use crate::os::files;
 use crate::plan::{Load, Plan};
 use crate::run::directory;
@@ -83,7 +84,7 @@ pub(super) fn run(
     }
     let run = partita_reports::load(&outcome.run_dir)?;
     let messages = message_diagram::of_nodes(&outcome.run_dir, &run.summary.nodes)?;
-    let test_cases = outcome.run_dir.join(files::TEST_CASES);
+    let test_cases = RunFile::TestCases.of(&outcome.run_dir);
     let liveness = Stored::read(&run.directory)?.unwrap_or_default();
     let mut result = RunResult {
         test_cases: test_cases

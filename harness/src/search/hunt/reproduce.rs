@@ -4,6 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use partita_reports::cause::SMALL_PLAN;
+use partita_reports::run::RunFile;
 
 use super::directory::HuntDir;
 use super::hunting::Finding;
@@ -30,7 +31,7 @@ impl Reproduction {
     /// The report to read: that of the shrunk steps, or else that of the run.
     pub(crate) fn report(&self, finding: &Finding) -> PathBuf {
         let small = self.small.as_ref().and_then(|(shrunk, _)| shrunk.report.clone());
-        small.unwrap_or_else(|| finding.outcome.run_dir.join("report.html"))
+        small.unwrap_or_else(|| RunFile::Report.of(&finding.outcome.run_dir))
     }
 }
 

@@ -8,7 +8,7 @@ use partita_reports::Run;
 use partita_reports::run::WARNINGS;
 use serde::{Deserialize, Serialize};
 
-use crate::check::liveness::Stored;
+use crate::judge::liveness::Stored;
 
 /// By their kinds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

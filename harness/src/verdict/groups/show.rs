@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use partita_history::{counted, printable};
+use partita_reports::run::RunFile;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 
@@ -180,11 +181,11 @@ impl Listing<'_> {
         let small = case
             .run
             .join(case.plan.trim_end_matches(".toml").replace("-plan", "-run"))
-            .join("report.html");
+            .join(RunFile::Report.name());
         if self.directory.join(&small).is_file() {
             small
         } else {
-            case.run.join("report.html")
+            RunFile::Report.of(&case.run)
         }
     }
 

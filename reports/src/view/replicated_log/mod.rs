@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use self::missed_write::MissedWrite;
 use super::seconds;
 use crate::load_run::{Run, read_json};
-use crate::run::{CIRCUMSTANCES_FILE, TRACE_FILE};
+use crate::run::RunFile;
 use crate::{columns, compression, display};
 
 /// How large the compressed frames may be: at least, however much the operations take, and at most.
@@ -56,7 +56,7 @@ impl ReplicatedLog {
     pub(crate) fn of(run: &Run, room: usize) -> Option<ReplicatedLog> {
         let directory = Some(&*run.directory).filter(|it| run.plan.is_some() && !it.as_os_str().is_empty());
         let (write, mut notes) = (MissedWrite::of(run), Vec::new());
-        if let Some(trace) = directory.and_then(|it| compression::find(&it.join(TRACE_FILE))) {
+        if let Some(trace) = directory.and_then(|it| compression::find(&RunFile::Trace.of(it))) {
             match ReplicatedLog::of_trace(&trace, write.as_ref(), room) {
                 Ok(log) if log.is_traced => return Some(log),
                 Ok(log) => notes = log.notes,
@@ -81,7 +81,7 @@ impl ReplicatedLog {
 
     fn of_trace(trace: &Path, write: Option<&MissedWrite<'_>>, room: usize) -> io::Result<ReplicatedLog> {
         let mut log = ReplicatedLog::default();
-        match read_json::<Circumstances>(&trace.with_file_name(CIRCUMSTANCES_FILE)) {
+        match read_json::<Circumstances>(&trace.with_file_name(RunFile::Circumstances.name())) {
             Ok(stored) => log.invariants = stored.map_or(Vec::new(), |it| it.broken_invariants),
             Err(error) => log
                 .notes

@@ -8,7 +8,7 @@ use partita_consensus::explain::{Frame, NodeState};
 use serde::Deserialize;
 
 use crate::load_run::{Run, read_records};
-use crate::run::{Metric, NODES_FILE};
+use crate::run::{Metric, RunFile};
 
 /// A line of the nodes' record, as far as it has members. The metrics lack them.
 #[derive(Default, Deserialize)]
@@ -35,7 +35,7 @@ pub(super) fn frames(run: &Run, directory: Option<&Path>, notes: &mut Vec<String
         return Vec::new();
     }
     let recorded = directory.map_or(Ok(Vec::new()), |it| {
-        read_records::<Recorded>(&it.join(NODES_FILE), notes)
+        read_records::<Recorded>(&RunFile::Nodes.of(it), notes)
     });
     let recorded = recorded
         .map_err(|it| notes.push(format!("The members are left out: {it}.")))

@@ -15,7 +15,7 @@ use futures_util::future::LocalBoxFuture;
 
 use self::lanes::Lanes;
 use super::{Applied, RunLoad};
-use crate::check::cluster::recovery_failure::RecoveryFailure;
+use crate::judge::cluster::recovery_failure::RecoveryFailure;
 use crate::judge::evidence::{Load, Recovery};
 use crate::plan::Plan;
 use crate::run::cluster::setup::RunContext;

@@ -34,7 +34,7 @@ pub(super) use self::faults::Running;
 use self::search::Search;
 use self::test_case::{TestCase, Trouble};
 use super::{Applied, RunLoad};
-use crate::check::cluster::recovery_failure::RecoveryFailure;
+use crate::judge::cluster::recovery_failure::RecoveryFailure;
 use crate::judge::evidence::{Load, Recovery};
 use crate::os::{checker_budget, files};
 use crate::plan::{Plan, RunRequest};

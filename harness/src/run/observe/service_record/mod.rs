@@ -21,7 +21,7 @@ use partita_targets::Completion;
 use partita_workloads::OK_MIN;
 
 use self::streak::Streak;
-use crate::check::cluster::recovery_failure::RecoveryFailure;
+use crate::judge::cluster::recovery_failure::RecoveryFailure;
 
 /// How often in a row all nodes must have responded alike. Once could be a leadership that has moved through them all.
 const ROUNDS_MIN: u32 = 3;

@@ -2,8 +2,6 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::compression;
-
 /// A file of a run. `docs/reference/formats.md` has the members of each.
 #[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -41,7 +39,7 @@ pub enum RunFile {
 }
 
 impl RunFile {
-    /// Its name while the run goes on. Some are [compressed](compression::pack) afterwards.
+    /// Its name while the run goes on. Some are [compressed](crate::compression::pack) afterwards.
     pub const fn name(self) -> &'static str {
         match self {
             RunFile::Plan => "plan.toml",
@@ -74,6 +72,6 @@ impl RunFile {
 
     /// Whether this run has it, plain or compressed.
     pub fn is_in(self, run: &Path) -> bool {
-        compression::find(&self.of(run)).is_some()
+        self.of(run).is_file() || run.join(format!("{}.gz", self.name())).is_file()
     }
 }

@@ -8,8 +8,8 @@ use std::ops::Range;
 
 use partita_history::{History, Outcome, clock, object};
 
-use crate::check::node_record::{Event, NodeRecord};
-use crate::check::rewinds::eras;
+use crate::judge::rewinds::eras;
+use partita_reports::node_record::{Event, NodeRecord};
 
 /// Tells of the first such node.
 pub(crate) fn find(record: &NodeRecord, history: &History) -> Option<String> {
@@ -89,9 +89,9 @@ fn fall(era: &NodeRecord, node: &str, writes: &[Range<u64>], faulty: &[Range<u64
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::cluster::consensus;
-    use crate::check::node_record::{Header, Sample};
-    use crate::check::rewinds::tests::history;
+    use crate::judge::cluster::consensus;
+    use crate::judge::rewinds::tests::history;
+    use partita_reports::node_record::{Header, Sample};
 
     /// The events of n1, five a second: a digit is its term as the leader, and `F` is 6 as a follower. `s` is a start, `w` a wipe, and
     /// `(` and `)` enclose a restore.

@@ -1,11 +1,11 @@
-//! After a [rewind](crate::check::rewinds), the state must be one that existed: if it has a write, it has all that were acknowledged before
+//! After a [rewind](crate::judge::rewinds), the state must be one that existed: if it has a write, it has all that were acknowledged before
 //! that one began. A model can't tell, since it judges each key alone.
 
 use std::collections::BTreeMap;
 
 use partita_history::{FaultOutcome, FaultPhase, History, Operation, Outcome, Value, clock, printable};
 
-use crate::check::rewinds::{FAULTS, Rewind, written};
+use crate::judge::rewinds::{FAULTS, Rewind, written};
 use crate::verdict::{CheckOutcome, Held};
 
 fn ended(operation: &Operation<'_>) -> u64 {
@@ -191,7 +191,7 @@ fn mixed(rewind: &Rewind, kept: &Seen<'_>, lost: &Seen<'_>) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::rewinds::tests::{RESTORE, history};
+    use crate::judge::rewinds::tests::{RESTORE, history};
 
     #[test]
     fn a_later_write_is_never_kept_without_an_earlier_one() {

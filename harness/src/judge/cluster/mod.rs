@@ -1,8 +1,6 @@
-//! The checks of [`consensus`], [`exits`], [`leaders`], [`members`] and [`replicas`]. Each is a function of the [record of the nodes](NodeRecord), so a run and
-//! `partita check` ([`again`]) come to the same result.
+//! The checks of [`consensus`], [`exits`], [`leaders`], [`members`] and [`replicas`]. Each is a function of the [record of the nodes](NodeRecord).
 
-pub(super) mod again;
-pub(super) mod consensus;
+pub(crate) mod consensus;
 #[cfg(test)]
 mod drawn_tests;
 mod exits;
@@ -22,10 +20,10 @@ use partita_checker::Analysis;
 use partita_history::History;
 
 use super::circumstances::BrokenInvariant;
-use super::node_record::NodeRecord;
 use super::rewinds::{Rewind, eras};
 use super::trace_file::Trace;
 use crate::verdict::CheckOutcome;
+use partita_reports::node_record::NodeRecord;
 
 /// A check has no result if it does not apply.
 #[derive(Debug, Default)]

@@ -247,7 +247,7 @@ pub(crate) fn together(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::check::cluster::replica_trail::tests::checksum;
+    use crate::judge::cluster::replica_trail::tests::checksum;
 
     fn judged(sums: &[(&str, u64, &str)]) -> CheckOutcome {
         let names = ["n1", "n2", "n3"];

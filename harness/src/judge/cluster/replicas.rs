@@ -126,7 +126,7 @@ mod tests {
     use partita_targets::{Replica, ReplicaItem};
 
     use super::*;
-    use crate::check::cluster::replica_trail::tests::checksum;
+    use crate::judge::cluster::replica_trail::tests::checksum;
     use partita_reports::node_record::Header;
 
     /// Each round has an event of each node.

@@ -16,14 +16,14 @@ use std::ops::Range;
 use std::path::Path;
 
 use partita_history::History;
-use partita_reports::run::LIVENESS_FILE;
+use partita_reports::run::RunFile;
 use serde::{Deserialize, Serialize};
 
 use self::majorities::Period;
 use self::outages::{Outage, Writes};
 use self::statuses::{Depositions, Standstill, Status, Statuses};
-use super::node_record::NodeRecord;
 use crate::os::files;
+use partita_reports::node_record::NodeRecord;
 
 const SECOND: u64 = 1_000_000_000;
 /// A fault or a starved machine may show its effect this much later.
@@ -86,7 +86,7 @@ impl Stored {
 
     /// None for a run of an earlier release, and for a system without majorities.
     pub(crate) fn read(run: &Path) -> anyhow::Result<Option<Stored>> {
-        let file = run.join(LIVENESS_FILE);
+        let file = RunFile::Liveness.of(run);
         file.exists().then(|| files::read_json(&file)).transpose()
     }
 }

@@ -1,13 +1,13 @@
-//! The checks of a stored run's nodes, for `partita check`.
+//! Repeats the checks of the nodes as far as a run without evidence allows, and takes the other results from its verdict.
 
 use std::path::Path;
 
 use partita_checker::{Analysis, Verdict};
 use partita_history::History;
-use partita_reports::run::Summary;
+use partita_reports::run::{RunFile, Summary};
 
-use super::ClusterChecks;
-use crate::check::liveness::{Liveness, Stored};
+use crate::judge::cluster::ClusterChecks;
+use crate::judge::liveness::{Liveness, Stored};
 use crate::os::files;
 use crate::verdict::secrets::Secrets;
 use crate::verdict::{CheckKind, CheckResults};
@@ -64,7 +64,7 @@ fn add_others(run: &Path, cluster: ClusterChecks, results: &mut CheckResults, no
     use CheckKind::{Leaders, Members, Outage, Processes, ReplicaProgress, Replicas, StableLeader};
     let of_liveness = results.checks.len();
     // A killed run has no verdict, and has not recorded its exits.
-    let mut stored = files::read_json::<Summary>(&run.join("verdict.json"))
+    let mut stored = files::read_json::<Summary>(&RunFile::Verdict.of(run))
         .unwrap_or_default()
         .checks;
     for (kind, outcome) in [

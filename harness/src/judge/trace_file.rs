@@ -9,7 +9,7 @@ use anyhow::Context;
 use partita_consensus::{Checker, Report};
 use partita_history::format;
 use partita_reports::compression;
-use partita_reports::run::TRACE_FILE;
+use partita_reports::run::RunFile;
 
 /// A trace is told from a history by so many of its first lines, and bytes.
 const FIRST_LINES: usize = 20;
@@ -26,11 +26,11 @@ pub(crate) struct Trace {
 
 impl Trace {
     pub(crate) fn of_run(run: &Path) -> anyhow::Result<Option<Trace>> {
-        let trace = compression::find(&run.join(TRACE_FILE))
+        let trace = compression::find(&RunFile::Trace.of(run))
             .map(|it| Trace::read(&it))
             .transpose()?;
         Ok(trace.map(|it| Trace {
-            name: TRACE_FILE.into(),
+            name: RunFile::Trace.name().into(),
             ..it
         }))
     }

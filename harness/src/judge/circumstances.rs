@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Context;
 use partita_history::{clock, printable};
-use partita_reports::run::CIRCUMSTANCES_FILE as FILE;
+use partita_reports::run::RunFile;
 use serde::{Deserialize, Serialize};
 
 use crate::os::files;
@@ -118,7 +118,7 @@ pub(crate) struct UnpromisedKill {
 impl Circumstances {
     /// A run that was killed may have no such file, and most runs of earlier versions have none.
     pub(crate) fn read(run: &Path) -> anyhow::Result<Circumstances> {
-        match run.join(FILE) {
+        match RunFile::Circumstances.of(run) {
             file if file.exists() => files::read_json(&file),
             _ => Ok(Circumstances::default()),
         }
@@ -132,8 +132,8 @@ impl Circumstances {
     }
 
     pub(crate) fn write(&self, run: &Path) -> anyhow::Result<()> {
-        std::fs::write(run.join(FILE), serde_json::to_vec(self)?)
-            .with_context(|| format!("can't write `{FILE}`"))
+        std::fs::write(RunFile::Circumstances.of(run), serde_json::to_vec(self)?)
+            .with_context(|| format!("can't write `{}`", RunFile::Circumstances.name()))
     }
 }
 

@@ -6,9 +6,9 @@ use partita_consensus::samples::{self, Fall, Seen};
 use partita_history::{History, clock, printable};
 
 use super::forgotten_term;
-use crate::check::circumstances::BrokenInvariant;
-use crate::check::rewinds::eras;
-use crate::check::trace_file::Trace;
+use crate::judge::circumstances::BrokenInvariant;
+use crate::judge::rewinds::eras;
+use crate::judge::trace_file::Trace;
 use crate::verdict::{CheckOutcome, Held};
 use partita_reports::node_record::{Event, NodeRecord};
 
