@@ -264,7 +264,7 @@ impl CheckedFile<'_> {
                 .collect();
         }
         let mut findings = self.findings.clone();
-        if RunFile::Plan.of(&self.file).exists() {
+        if RunFile::Plan.of(self.file).exists() {
             let secrets = crate::verdict::secrets::Secrets::of(&run);
             if secrets.hide_in_run(&mut run) {
                 secrets.hide_in(&mut findings);

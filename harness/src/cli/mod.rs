@@ -255,7 +255,7 @@ fn run_meant(matches: &ArgMatches) -> Option<&Path> {
         .ids()
         .filter(|id| its.value_source(id.as_str()) == Some(ValueSource::DefaultValue));
     let mut paths = defaults.filter_map(|id| its.get_raw(id.as_str())?.next().map(Path::new));
-    paths.find(|path| path.is_absolute() && RunFile::Verdict.of(&path).is_file())
+    paths.find(|path| path.is_absolute() && RunFile::Verdict.of(path).is_file())
 }
 
 /// Runs the command, and prints its error if it fails.

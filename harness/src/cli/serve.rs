@@ -34,7 +34,7 @@ pub(super) fn serve(dir: &Path, listen: SocketAddr) -> Result<Verdict, Failure> 
         let dir = dir.display();
         usage!("`{dir}` is not a readable directory")
     })?;
-    if RunFile::Verdict.of(&dir).is_file() {
+    if RunFile::Verdict.of(dir).is_file() {
         say("this is one run: open its report.html, or serve its parent directory");
     }
     let runtime = crate::os::runtime::start(2, "the server")?;

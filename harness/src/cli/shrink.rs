@@ -78,7 +78,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     if let Some(seed) = arguments.seed {
         return of_seed(arguments, seed);
     }
-    if RunFile::Plan.of(&what).is_file() {
+    if RunFile::Plan.of(what).is_file() {
         return of_run(arguments);
     }
     if !what.exists() {

@@ -136,9 +136,9 @@ impl Plan {
         let covered = BTreeSet::from_iter(requests.iter().flat_map(|&it| ids(it)));
         let unasked = self.faults.iter().filter(|it| !covered.contains(&it.id));
         requests.extend(unasked.map(|it| (it.fault.as_str(), None)));
-        let named = |asked @ (name, shape): (_, Option<_>)| {
-            let name = shape.map_or(format!("{name}"), |shape| format!("{name}:{shape}"));
-            (name, ids(asked))
+        let named = |(name, shape)| {
+            let asked = Option::map_or(shape, str::to_owned(name), |shape| format!("{name}:{shape}"));
+            (asked, ids((name, shape)))
         };
         // If a drawn plan lacks a fault, there was no time for it, which is said apart.
         let all = requests.into_iter().map(named);

@@ -105,7 +105,7 @@ pub(super) fn main(
         let shrink = command(&["shrink".into(), run.display().to_string()]);
         print(&format!(
             "  shrink: {shrink}\n  report: {}\n",
-            quoted_path(&RunFile::Report.of(&run))
+            quoted_path(&RunFile::Report.of(run))
         ));
     }
     print(&groups.text());

@@ -221,7 +221,7 @@ fn json(arguments: &Arguments, totals: &Totals) -> serde_json::Value {
         "cluster_seconds": totals.virtual_ms as f64 / 1e3,
         "wall_seconds": totals.tally.wall.as_secs_f64(),
         "run_dir": kept.map(|run| run.display().to_string()),
-        "report": kept.map(|run| RunFile::Report.of(&run).display().to_string()),
+        "report": kept.map(|run| RunFile::Report.of(run).display().to_string()),
     });
     json_result(verdict, members)
 }

@@ -91,7 +91,7 @@ impl Case {
                 let event = OpEvent {
                     time: at * MS,
                     node: Some(nodes[asked].clone()),
-                    ..OpEvent::new(now + 2, kind, "cas", Value::List(vec![Value::Int(1); 2].into()))
+                    ..OpEvent::new(now + 2, kind, "cas", Value::List(vec![Value::Int(1); 2]))
                 };
                 history.push(Event::Op(event)).unwrap();
             }

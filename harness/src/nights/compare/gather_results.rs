@@ -48,7 +48,7 @@ enum Kind {
 
 fn kind(word: &str) -> Result<Kind, Failure> {
     match Path::new(word) {
-        path if RunFile::Plan.of(&path).is_file() => Ok(Kind::Run),
+        path if RunFile::Plan.of(path).is_file() => Ok(Kind::Run),
         path if path.join(directory::FILE).is_file() => Ok(Kind::MatrixRun),
         _ if target_and_fault_lookup::is_target(word) => Ok(Kind::Target),
         path if path.is_file() => Ok(Kind::Build),

@@ -55,7 +55,7 @@ pub(super) fn keep(
         anyhow::Ok(partita_reports::write_loaded(&kept)?)
     };
     let report = write().inspect_err(|_| drop(files::remove(folder)))?;
-    if let Some(original) = folder.parent().filter(|it| RunFile::Report.of(&it).is_file()) {
+    if let Some(original) = folder.parent().filter(|it| RunFile::Report.of(it).is_file()) {
         // The kept run is of use without the link, too.
         let _ = load_hidden(original).and_then(|it| partita_reports::write_loaded(&it));
     }

@@ -60,13 +60,16 @@ pub(crate) async fn begin(
         let judged = judge::judge(&directory, &checked, &checkers, |verdict| {
             was_interrupted.store(progress.is_interrupted(), Relaxed);
             lap = times.lap("explanation");
-            send_verdict.take().map(|it| it.send(Ok(verdict.clone())));
+            if let Some(send) = send_verdict.take() {
+                drop(send.send(Ok(verdict.clone())));
+            }
         });
         drop((lap, checked));
         // If nobody waits any more, neither result is wanted.
-        match judged {
-            Ok(judgement) => drop(send_explained.send(judgement)),
-            Err(error) => drop(send_verdict.map(|it| it.send(Err(error)))),
+        match (judged, send_verdict) {
+            (Ok(judgement), _) => drop(send_explained.send(judgement)),
+            (Err(error), Some(send)) => drop(send.send(Err(error))),
+            (Err(_), None) => {}
         }
     };
     let thread = thread::Builder::new().name("checker".to_owned());
