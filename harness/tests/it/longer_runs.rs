@@ -86,7 +86,7 @@ pub(crate) fn shortfall(output: &Output) -> Option<TooLittle> {
     if !is_unexercised || blames.iter().any(|it| reason.contains(it)) {
         return None;
     }
-    let is_of_fault = ["took effect, of", "did not take effect"]
+    let is_of_fault = ["` took effect", "did not take effect"]
         .iter()
         .any(|it| reason.contains(it));
     Some(match is_of_fault {
@@ -210,7 +210,7 @@ fn scripted(first: &str, expected: i32) -> String {
 fn only_a_run_that_did_too_little_is_repeated() {
     for (first, expected, last) in [
         ("exit 3", 0, "6s 1"),
-        ("echo 'no kill took effect, of 2 planned' >&2; exit 3", 0, "6s 2"),
+        ("echo 'no `kill` took effect' >&2; exit 3", 0, "6s 2"),
         ("echo NOT EXERCISED >&2; exit 2", 0, "6s 1"),
         ("exit 0", 1, "6s 2"),
         ("exit 0", 0, "3s 1"),

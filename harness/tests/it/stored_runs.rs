@@ -275,17 +275,16 @@ fn each_case_still_ends_as_its_stored_run() {
             return store(name, home.path(), &run);
         }
         let old = unpacked(&archive(name));
-        let [fresh, old] = [run, old.path().join("run")].map(|it| decisive(&stored_verdict(&it)));
+        let [fresh, old] = [run, old.path().join("run")].map(|it| failed_checks(&stored_verdict(&it)));
         assert_eq!(fresh, old, "the stored run is stale");
     });
 }
 
-/// The checks that gave a run its verdict.
-fn decisive(stored: &Value) -> Vec<String> {
-    let verdicts = verdicts(stored)
-        .into_iter()
-        .filter(|(_, verdict)| stored["verdict"] == **verdict);
-    verdicts.map(|(check, _)| check).collect()
+/// The checks that have failed, or are in doubt. Which of the others had enough to look at depends on the machine's pace.
+fn failed_checks(stored: &Value) -> BTreeMap<String, String> {
+    let mut verdicts = verdicts(stored);
+    verdicts.retain(|_, verdict| ["invalid", "unknown"].contains(&verdict.as_str()));
+    verdicts
 }
 
 #[test]
