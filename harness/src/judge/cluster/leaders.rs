@@ -98,11 +98,16 @@ fn outcome(tenures: &[Tenure<'_>], oddity: Option<String>) -> CheckOutcome {
         }
     }
     let between = "a node that led only between two status samples would be missed, since the logs don't name every election";
-    Held::new("no term had two leaders", "in", samples, "status sample")
+    let unit = if samples == 0 {
+        "status sample that counts"
+    } else {
+        "status sample"
+    };
+    Held::new("no term had two leaders", "in", samples, unit)
         .and("in", logged.len() as u64, "logged election")
         .skipping(sampled.iter().any(|it| !logged.contains(it)).then(|| between.to_owned()))
         .weakly(doubt.into_iter().chain(oddity))
-        .or_else("A sample counts only if it shows a leader and its term; `partita check-target` shows what the nodes report")
+        .or_else("A sample counts only if it shows a leader and its term, and the next ones agree; `partita check-target` shows what the nodes report")
         .into()
 }
 
