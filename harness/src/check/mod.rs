@@ -187,9 +187,8 @@ fn check_history(
     let deciding = &results.checks[verdict::deciding(&results.checks, "")];
     let of_nodes = earlier::nodes::check(file, history, deciding, input.has_all_checks, &mut results.notes)?;
     results.checks.extend(of_nodes.checks);
-    if let Some(evidence) = evidence {
-        results.checks = judge::in_doubt(results.checks, evidence);
-    }
+    let doubts = evidence.map_or_else(|| earlier::doubts(run), |it| it.doubts.clone());
+    results.checks = judge::in_doubt(results.checks, &doubts);
     results.weaknesses = of_nodes.weaknesses;
     results
         .weaknesses

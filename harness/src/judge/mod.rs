@@ -132,12 +132,12 @@ pub(crate) fn add_doubt(run: &Path, summary: Summary, doubt: &Doubt) -> anyhow::
 }
 
 /// The results of only some checks of a run, with the doubts that further runs have cast on them.
-pub(crate) fn in_doubt(checks: Vec<Analysis>, evidence: &Evidence) -> Vec<Analysis> {
+pub(crate) fn in_doubt(checks: Vec<Analysis>, doubts: &[Doubt]) -> Vec<Analysis> {
     let undoubted = Summary {
         checks,
         ..Summary::default()
     };
-    verdict::weigh(undoubted, &evidence.doubts).checks
+    verdict::weigh(undoubted, doubts).checks
 }
 
 /// Stores that other runs start, in a run whose cluster has crashed at its start. Returns the verdict that follows.

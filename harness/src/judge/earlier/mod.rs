@@ -15,7 +15,8 @@ use super::late_work::{FinalReads, Work};
 use super::work_in_flight::{NOT_CONVERGED, NOT_SETTLED};
 use crate::judge::cluster::recovery_failure::{LAGS, LEADS_BEHIND, RecoveryFailure};
 use crate::os::files;
-use crate::verdict::NOT_RECOVERED;
+use crate::verdict::doubt::NEVER_RIGHT;
+use crate::verdict::{CheckKind, Doubt, NOT_RECOVERED};
 
 /// The one member of `verdict.json` that is needed here, so that no other can keep it from being read.
 #[derive(Default, Deserialize)]
@@ -44,6 +45,20 @@ pub(crate) fn allowances(run: &Path, known: Circumstances) -> Allowances {
         unsettled: facts.remove(NOT_CONVERGED),
         has_users_client: false,
     }
+}
+
+/// What further runs have shown against the violations of such a run. It has that only in the reasons of its checks.
+pub(crate) fn doubts(run: &Path) -> Vec<Doubt> {
+    let Summary { checks, .. } = files::read_json(&RunFile::Verdict.of(run)).unwrap_or_default();
+    let doubts = checks.iter().filter_map(|check| match &*check.reason {
+        NEVER_RIGHT => Some(Doubt::NeverRight(vec![CheckKind::of(check)], String::new())),
+        reason => {
+            let rest = reason.strip_prefix("virtual time ")?;
+            let (calls, _) = rest.split_once(", and no run in real time has confirmed")?;
+            Some(Doubt::UnlikeLinux(calls.into()))
+        }
+    });
+    doubts.collect()
 }
 
 /// The first way in which the cluster did not recover, as far as its name needs it.

@@ -263,14 +263,14 @@ mod tests {
     }
 
     #[test]
-    fn a_crash_is_no_repeat_of_a_late_recovery_and_the_reason_says_which_check_matters() {
+    fn a_crash_is_no_repeat_of_a_late_recovery_and_the_deciding_check_comes_first() {
         let [crash, late] = ["processes", "recovery"].map(|checker| failed(checker, "", &[]));
         assert!(!is_alike(&[&late], &[&crash, &late]));
         let mut told = run(&[
             &failed("linearizability", "list", &[("lost write", 1, 5)]),
             &crash,
         ]);
-        told.0.reason.clone_from(&crash.reason);
+        told.0.target = "maelstrom".into();
         assert_eq!(
             violations::of(Path::new("none"), &told.0, "list")[0]
                 .signature

@@ -100,7 +100,7 @@ fn one_type_names_the_files_of_a_run() {
         Report,
     ];
     let spells = |text: &str| {
-        let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
+        let product = text.split("mod tests {").next().unwrap();
         let code = String::from_iter(product.lines().filter(|it| !it.trim().starts_with("//")));
         files
             .iter()
