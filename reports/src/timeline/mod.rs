@@ -1,7 +1,7 @@
 //! Who led when, by the [record of the nodes](crate::node_record). Faults, checks and reports all ask here.
 //!
 //! - [`present_roles`]: what a fault aims at, while the run goes on.
-//! - [`tenures`]: which nodes have shown that they led a term. The check of leaders convicts by these.
+//! - `tenures`: which nodes have shown that they led a term. The check of leaders convicts by these.
 //! - `Timeline`: the role of each node over time, for reports. It comes from its statuses, the changes that it logged, and those tenures.
 //!
 //! [`LogReader`] puts what a log says into the record. When faults acted is told by [`Injection`].

@@ -1,4 +1,4 @@
-//! Has the [judge](crate::judge) read the run on a thread of its own, so that a violation is explained while the nodes are stopped.
+//! Has the judge read the run on a thread of its own, so that a violation is explained while the nodes are stopped.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};

@@ -4,7 +4,7 @@
 //! whole store after each restart. The run ends with the first test case that goes wrong. Its steps go into `plan.toml`, where `replay` and
 //! `shrink` find them. So there is no schedule and no recovery after the load.
 //!
-//! - [`test_case`]: carries out the steps of one test case. [`caller`]: makes and records its calls. [`faults`]: draws and injects its faults.
+//! - [`test_case`](mod@test_case): carries out the steps of one test case. [`caller`]: makes and records its calls. [`faults`]: draws and injects its faults.
 //! - [`standing`]: decides what follows a call. [`pace`]: passes over long test cases on a slow store.
 //! - [`search`]: decides which test case is next. From the recording of a test case come its [`moments`], which [`ranking`] puts in order. Some
 //!   become [`crash_states`], and a few become [`variants`] of the test case.
