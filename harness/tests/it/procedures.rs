@@ -179,6 +179,33 @@ fn a_signal_skips_the_restore_of_which_an_attached_run_has_warned() {
 }
 
 #[test]
+fn a_stop_at_a_violation_skips_the_restore_too() {
+    let (_turn, home) = (turn(), Folder::new());
+    let node =
+        "python3 -S server.py \"$@\" & until [ -e backup ]; do sleep 0.1; done; sleep 1; kill $!; exit 7";
+    let calls = Vec::from_iter(DEFINITION.lines().skip(2).take(2)).join("\n");
+    let definition = format!(
+        "node.command = 'sh node.sh {{host}} {{port}} {{data}}/log'\n{calls}\n\
+         change = {{ backup = 'touch backup', restore = 'touch restored' }}"
+    );
+    let schedule = "schedule = [{ faults = ['restore'], at_ms = 200, for_ms = 3000000 }]";
+    for (name, text) in [
+        ("server.py", SERVER),
+        ("node.sh", node),
+        ("kv.toml", &definition),
+        ("s.toml", schedule),
+    ] {
+        fs::write(home.path().join(name), text).unwrap();
+    }
+    let words = "run kv.toml --schedule s.toml --time-limit 1h --on-violation stop --once";
+    let mut run = partita(&Vec::from_iter(words.split(' ')));
+    let run = run.current_dir(home.path()).output().unwrap();
+    assert_eq!(run.status.code(), Some(1), "{}", printed(&run));
+    let exist = ["backup", "restored"].map(|it| home.path().join(it).exists());
+    assert_eq!(exist, [true, false], "{}", printed(&run));
+}
+
+#[test]
 fn a_definition_loses_a_disk_and_rolls_an_upgrade_back() {
     let (_turn, home) = (turn(), Folder::new());
     let definition = DEFINITION

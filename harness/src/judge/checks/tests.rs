@@ -324,3 +324,61 @@ fn an_unpromised_kill_excuses_only_a_later_exit() {
         assert_eq!(judged, expected, "{why}");
     }
 }
+
+#[test]
+fn only_a_long_standstill_after_the_load_excuses_a_failed_recovery() {
+    const SECOND: u64 = 1_000_000_000;
+    let plan = plan("none");
+    let limit = plan.target.facts().recovery_limit.as_secs();
+    for (during, expected) in [
+        (100..100 + limit, Verdict::NotExercised),
+        (100..101, Verdict::Invalid),
+        (0..limit, Verdict::Invalid),
+    ] {
+        let mut seen = unrecovered("no leader is known");
+        seen.evidence.load.seconds = 100.0;
+        seen.evidence
+            .nodes
+            .standstills
+            .push(during.start * SECOND..during.end * SECOND);
+        let (judged, why) = verdict(&plan, &rich_history(), &seen, Verdict::Valid);
+        assert_eq!(judged, expected, "{during:?}: {why}");
+    }
+}
+
+#[test]
+fn a_fault_of_disks_tests_nothing_if_no_node_keeps_a_file() {
+    let mut seen = ended(EndReason::TimeLimit);
+    seen.evidence.exits.has_no_data = true;
+    for (faults, is_said) in [("power-cut", true), ("kill", false)] {
+        let (_, why) = verdict(&plan(faults), &rich_history(), &seen, Verdict::Valid);
+        assert_eq!(why.starts_with("no node keeps a file"), is_said, "{why}");
+    }
+}
+
+#[test]
+fn a_loss_is_no_violation_if_the_run_ended_before_its_final_reads() {
+    use crate::judge::evidence::Recovery;
+    use crate::judge::history::{self, Allowances, Checkers};
+    let read = Call::new(2, 20..30, "read", ()).returned(partita_history::Value::List(Vec::new()));
+    let lost = History::from_calls([Call::new(1, 0..10, "add", 7), read]).unwrap();
+    let checkers = Checkers {
+        models: Vec::from_iter(partita_checker::Model::by_name("eventual-set")),
+        options: partita_checker::Options::default(),
+        time: std::time::Duration::MAX,
+        wants_findings: false,
+        ends_explanation: &|_| false,
+    };
+    for (recovery, expected) in [
+        (Recovery::default(), Verdict::Invalid),
+        (Recovery::unfinished(None), Verdict::NotExercised),
+    ] {
+        let evidence = Evidence {
+            recovery,
+            ..Evidence::default()
+        };
+        let allowances = Allowances::new(&evidence, &Circumstances::default());
+        let checked = history::check(Path::new("none"), &lost, &checkers, &allowances, |_, _| Ok(()));
+        assert_eq!(checked.unwrap().1.first.unwrap().verdict, expected);
+    }
+}
