@@ -58,7 +58,7 @@ impl Anomaly {
         {
             return Self::BrokenConstraint;
         }
-        if record.test_case.crash && dead_ends.iter().any(|end| matches!(end.1, Objection::End(_))) {
+        if record.life.crash && dead_ends.iter().any(|end| matches!(end.1, Objection::End(_))) {
             return Self::WrongRowsAfterCrash;
         }
         let committed = record.committed();
@@ -88,13 +88,13 @@ fn replays(record: &Record, session: usize) -> impl Iterator<Item = (&State, &[A
 
 fn as_first(record: &Record, session: usize) -> Option<(&[Answer], &State)> {
     replays(record, session)
-        .find(|replay| *replay.0 == record.test_case.rows)
+        .find(|replay| *replay.0 == record.life.rows)
         .map(|replay| (replay.1, replay.2))
 }
 
 fn dirty_read(record: &Record, session: usize) -> Option<Anomaly> {
     let (at, _) = difference(record, session, as_first(record, session)?.0)?;
-    let sent = &record.test_case.steps[..=record.answered_after(at)];
+    let sent = &record.life.steps[..=record.answered_after(at)];
     let did = |who, kind| sent.iter().any(|step| step.session == who && step.kind == kind);
     let writers = || {
         sent.iter()
@@ -108,7 +108,7 @@ fn dirty_read(record: &Record, session: usize) -> Option<Anomaly> {
 }
 
 fn changed_read(record: &Record, session: usize) -> Option<Anomaly> {
-    let (steps, lasting) = (&record.test_case.steps, record.test_case.lasting(session));
+    let (steps, lasting) = (&record.life.steps, record.life.lasting(session));
     for reads in lasting.split(|&at| steps[at].kind == Kind::Write) {
         for (index, &second) in reads.iter().enumerate() {
             for &first in reads[..index]
@@ -138,9 +138,9 @@ fn changed_read(record: &Record, session: usize) -> Option<Anomaly> {
 }
 
 fn read_skew(record: &Record, session: usize) -> Option<Anomaly> {
-    let lasting = record.test_case.lasting(session);
+    let lasting = record.life.lasting(session);
     let each_fits = lasting.iter().enumerate().all(|(index, &at)| {
-        record.test_case.steps[at].kind != Kind::Write
+        record.life.steps[at].kind != Kind::Write
             && replays(record, session).any(|replay| replay.1[index] == record.answers[at])
     });
     let all_fit = replays(record, session).any(|replay| difference(record, session, replay.1).is_none());
@@ -149,7 +149,7 @@ fn read_skew(record: &Record, session: usize) -> Option<Anomaly> {
 
 /// The anomalies of two transactions that both answered as if they were the first.
 fn unaware_pair(record: &Record, committed: &[usize]) -> Option<Anomaly> {
-    let (&[one, other], start) = (committed, &record.test_case.rows) else {
+    let (&[one, other], start) = (committed, &record.life.rows) else {
         return None;
     };
     let left_by = |session| {

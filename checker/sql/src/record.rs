@@ -345,8 +345,7 @@ pub struct Record {
     /// The level for which the replays were made.
     pub level: Level,
     /// What was really sent.
-    #[serde(rename = "life")]
-    pub test_case: TestCase,
+    pub life: TestCase,
     /// The answer to each step.
     pub answers: Vec<Answer>,
     /// Each step that was pending while others were sent, with the last of those.
@@ -379,7 +378,7 @@ impl Record {
     pub fn new(level: Level, test_case: TestCase) -> Self {
         Self {
             level,
-            test_case,
+            life: test_case,
             answers: Vec::new(),
             waits: Vec::new(),
             end: State::default(),
@@ -398,7 +397,7 @@ impl Record {
     }
 
     pub(crate) fn commits(&self, wanted: fn(&Answer) -> bool) -> Vec<usize> {
-        let steps = self.test_case.steps.iter().zip(&self.answers);
+        let steps = self.life.steps.iter().zip(&self.answers);
         steps
             .filter(|(step, answer)| step.kind == Kind::Commit && wanted(answer))
             .map(|(step, _)| step.session)

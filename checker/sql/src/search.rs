@@ -42,7 +42,7 @@ fn unfit(record: &Record) -> Option<Reason> {
     if let Some(why) = &record.interrupted {
         return Some(Reason::Interrupted(why.clone()));
     }
-    let test_case = &record.test_case;
+    let test_case = &record.life;
     let malformed = |why: &str| Some(Reason::Malformed(why.to_owned()));
     if let Err(why) = test_case.validate() {
         return malformed(&why);
@@ -170,9 +170,8 @@ pub(crate) fn difference<'a>(
     session: usize,
     answers: &'a [Answer],
 ) -> Option<(usize, &'a Answer)> {
-    let mut steps = record.test_case.lasting(session).into_iter().zip(answers);
-    steps
-        .find(|&(at, answer)| record.test_case.steps[at].kind.touches_rows() && record.answers[at] != *answer)
+    let mut steps = record.life.lasting(session).into_iter().zip(answers);
+    steps.find(|&(at, answer)| record.life.steps[at].kind.touches_rows() && record.answers[at] != *answer)
 }
 
 struct Search<'a> {
@@ -196,7 +195,7 @@ impl<'a> Search<'a> {
             committed: record.committed(),
             candidates: record.commits(|answer| !matches!(answer, Answer::Error(_))),
             order: Vec::new(),
-            states: vec![record.test_case.rows.clone()],
+            states: vec![record.life.rows.clone()],
             used: Vec::new(),
             missing: None,
             doubt: None,
@@ -248,10 +247,7 @@ impl<'a> Search<'a> {
         let left_by =
             |&at: &usize| matches!(&*record.replays[at].gave, Outcome::Done(_, after) if *after == end);
         // Changes that are each allowed may together break a unique or a foreign key, which only a form of the schema adds.
-        if end == record.test_case.rows
-            || record.test_case.schema_forms.is_empty()
-            || self.used.iter().any(left_by)
-        {
+        if end == record.life.rows || record.life.schema_forms.is_empty() || self.used.iter().any(left_by) {
             return true;
         }
         match self.replay(None, &end) {
@@ -315,7 +311,7 @@ impl<'a> Search<'a> {
 
     /// Whether the exception lets the transaction do something else in this turn than it does alone.
     fn excuses(&self, exception: &Exception, turn: Turn, outcome: &Outcome) -> bool {
-        let (test_case, snapshot) = (&self.record.test_case, &self.states[turn.sees]);
+        let (test_case, snapshot) = (&self.record.life, &self.states[turn.sees]);
         let freed = |later: &State, table: usize, columns: [usize; 2]| {
             let same = |old: &str, new: &str| columns.iter().all(|&at| cell(old, at) == cell(new, at));
             snapshot[table]

@@ -84,7 +84,7 @@ struct Teller<'a> {
 }
 
 pub(crate) fn tell(record: &Record) -> Violation {
-    let test_case = &record.test_case;
+    let test_case = &record.life;
     let begins = test_case.steps.iter().filter(|step| step.kind == Kind::Begin);
     let teller = Teller {
         record,
@@ -148,7 +148,7 @@ impl Teller<'_> {
     }
 
     fn line(&self, at: usize, dead_ends: &[DeadEnd]) -> Line {
-        let (steps, answers) = (&self.record.test_case.steps, &self.record.answers);
+        let (steps, answers) = (&self.record.life.steps, &self.record.answers);
         let step = &steps[at];
         let mut answer = answer(step.kind, &answers[at]);
         if matches!(answers[..=at], [.., Answer::Unknown, Answer::Error(_)])
@@ -168,7 +168,7 @@ impl Teller<'_> {
     }
 
     fn story(&self, anomaly: Anomaly) -> String {
-        let steps = &self.record.test_case.steps;
+        let steps = &self.record.life.steps;
         let who = |at: usize| self.name(steps[at].session);
         let got = |at: usize| answer(steps[at].kind, &self.record.answers[at]);
         let mut pair: Vec<_> = self
@@ -217,7 +217,7 @@ impl Teller<'_> {
             Objection::Answer(at, other) => format!(
                 "step {} would give {}",
                 at + 1,
-                answer(self.record.test_case.steps[*at].kind, other)
+                answer(self.record.life.steps[*at].kind, other)
             ),
             Objection::Refused(error) => format!("{last} would fail ({})", shown(error)),
             Objection::Impossible(error) => format!(
@@ -265,14 +265,14 @@ fn script(record: &Record, violation: &Violation) -> String {
         ));
     }
     text.push(
-        if record.test_case.crash {
+        if record.life.crash {
             "\n-- Crash the database, and start it again. Then:"
         } else {
             "\n-- In any terminal:"
         }
         .into(),
     );
-    text.extend((1..=record.test_case.rows.len()).map(|number| format!("SELECT * FROM t{number};")));
+    text.extend((1..=record.life.rows.len()).map(|number| format!("SELECT * FROM t{number};")));
     text.extend(
         [&violation.end]
             .into_iter()

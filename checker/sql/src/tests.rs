@@ -49,7 +49,7 @@ fn record(level: Level, steps: &str, end: &str) -> Record {
     record.end = vec![rows(end)].into();
     for text in steps.trim_end_matches("; crash").split("; ") {
         let session = usize::from(text.as_bytes()[0] - b'a');
-        let begin = record.test_case.steps_of(session).next().is_none().then_some((
+        let begin = record.life.steps_of(session).next().is_none().then_some((
             Kind::Begin,
             "begin",
             Answer::Count(0),
@@ -65,7 +65,7 @@ fn record(level: Level, steps: &str, end: &str) -> Record {
             (sql, _) => (Kind::Write, sql, Answer::Count(1)),
         };
         for (kind, sql, answer) in begin.into_iter().chain([step]) {
-            record.test_case.steps.push(Step {
+            record.life.steps.push(Step {
                 session,
                 kind,
                 sql: sql.into(),
@@ -75,7 +75,7 @@ fn record(level: Level, steps: &str, end: &str) -> Record {
         }
     }
     while let Progress::Needs(session, on) = progress(&record) {
-        let gave = alone(&record.test_case, session, &on).into();
+        let gave = alone(&record.life, session, &on).into();
         record.replays.push(Replay { session, on, gave });
     }
     record
@@ -177,7 +177,7 @@ fn a_record_with_a_gap_raises_no_alarm() {
     assert_eq!(after(|it| it.interrupted = Some("reset".into())), "interrupted");
     assert_eq!(after(|it| it.answers.truncate(7)), "malformed");
     assert_eq!(after(|it| it.answers[1] = Answer::Unknown), "malformed");
-    assert_eq!(after(|it| it.test_case.steps[1].session = 9), "malformed");
+    assert_eq!(after(|it| it.life.steps[1].session = 9), "malformed");
     assert_eq!(after(|it| it.replays[0].session = Some(9)), "malformed");
     assert_eq!(after(|it| it.waits.push((1, 99))), "malformed");
     assert_eq!(after(|it| it.end = State::default()), "malformed");
@@ -223,10 +223,10 @@ fn a_cascade_may_skip_a_row_that_was_deleted_meanwhile() {
         gave: Outcome::Done(answers, after.clone()).into(),
     })
     .into();
-    (record.test_case.rows, record.end) = (both, none);
+    (record.life.rows, record.end) = (both, none);
     record.exceptions =
         serde_json::from_str(r#"[{"name": "", "source": "", "when": "reference-freed"}]"#).unwrap();
     assert_eq!(name(&record), "no-snapshot");
-    record.test_case.schema.push("ON DELETE CASCADE".into());
+    record.life.schema.push("ON DELETE CASCADE".into());
     assert_eq!(name(&record), "documented-exception");
 }

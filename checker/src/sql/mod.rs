@@ -113,7 +113,7 @@ impl TestCases {
                             };
                             all.failed.push(Failed {
                                 operation: id,
-                                test_case: record.test_case,
+                                test_case: record.life,
                                 violation: *violation,
                                 shrinking,
                             });

@@ -26,7 +26,7 @@ pub struct Tally {
 
 fn overlaps(record: &Record) -> bool {
     let turns = record
-        .test_case
+        .life
         .steps
         .chunk_by(|one, next| one.session == next.session);
     let mut sessions = Vec::from_iter(turns.map(|turn| turn[0].session));

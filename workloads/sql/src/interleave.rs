@@ -64,11 +64,11 @@ struct Player<'a> {
 
 /// Plays the record's test case on tables that hold its rows. The record gets the steps as they were sent, and their answers.
 pub(crate) async fn interleave(server: &mut Server, record: &mut Record, pace: Pace) -> Result<(), Failure> {
-    let (host, crash) = (server.host.clone(), record.test_case.crash);
+    let (host, crash) = (server.host.clone(), record.life.crash);
     let patience =
         (Duration::from_millis(server.forms.patience_ms.into()) + server.latency * 3) * pace.patience;
     server.rows = None;
-    let unsent = std::mem::take(&mut record.test_case.steps);
+    let unsent = std::mem::take(&mut record.life.steps);
     let unharmed = unsent.iter().filter(|step| step.kind == Kind::Begin).count();
     let mut player = Player {
         server,
@@ -138,7 +138,7 @@ impl Player<'_> {
         let to = from + self.unsent[from + 1..].iter().take_while(joins).count();
         let last = self.unsent[to].kind;
         self.open[session] = true;
-        let sent = &mut self.record.test_case.steps;
+        let sent = &mut self.record.life.steps;
         let first = sent.len();
         sent.extend(self.unsent.drain(from..=to));
         self.record.answers.resize(sent.len(), Answer::Unknown);
@@ -191,7 +191,7 @@ impl Player<'_> {
         if last < latest {
             self.record.waits.extend(steps.clone().map(|step| (step, latest)));
         }
-        let kind = self.record.test_case.steps[last].kind;
+        let kind = self.record.life.steps[last].kind;
         let count = steps.len() + if reads { self.server.reads().len() } else { 0 };
         match answers(reply, count, &self.server.prefix) {
             Ok(mut answers) => {

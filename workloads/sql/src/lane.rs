@@ -213,12 +213,12 @@ impl Lane {
     async fn observe(&mut self, record: &mut Record, pace: Pace, confirms: bool) -> Result<Verdict, Failure> {
         let server = &mut self.server;
         interleave(server, record, pace).await?;
-        if record.test_case.crash {
+        if record.life.crash {
             read_after_crash(server, record).await?;
         } else {
             for session in record.committed() {
                 if record
-                    .test_case
+                    .life
                     .steps_of(session)
                     .any(|(_, step)| step.kind == Kind::Write)
                 {

@@ -37,16 +37,16 @@ impl Replays {
         server: &mut Server,
         record: &mut Record,
     ) -> Result<Verdict, Failure> {
-        if self.schema != record.test_case.schema {
+        if self.schema != record.life.schema {
             *self = Self {
-                schema: record.test_case.schema.clone(),
+                schema: record.life.schema.clone(),
                 ..Self::default()
             };
         }
         for session in record.committed().into_iter().map(Some) {
             let known = self
                 .known
-                .get(&statements(&record.test_case, session))
+                .get(&statements(&record.life, session))
                 .into_iter()
                 .flatten();
             record.replays.extend(known.map(|(on, gave)| Replay {
@@ -58,13 +58,10 @@ impl Replays {
         loop {
             match progress(record) {
                 Progress::Needs(session, on) => {
-                    let known = self
-                        .known
-                        .entry(statements(&record.test_case, session))
-                        .or_default();
+                    let known = self.known.entry(statements(&record.life, session)).or_default();
                     let gave = match known.get(&on) {
                         Some(gave) => gave.clone(),
-                        None => Arc::new(alone(server, &record.test_case, session, &on, false).await?),
+                        None => Arc::new(alone(server, &record.life, session, &on, false).await?),
                     };
                     if !matches!(*gave, Outcome::Failed(_)) {
                         known.insert(on.clone(), gave.clone());
@@ -99,7 +96,7 @@ pub(crate) async fn confirm(server: &mut Server, record: &mut Record) -> Result<
     server.schema = None;
     for Replay { session, on, .. } in record.replays.clone() {
         server.rows = None;
-        let gave = Arc::new(alone(server, &record.test_case, session, &on, true).await?);
+        let gave = Arc::new(alone(server, &record.life, session, &on, true).await?);
         record.replays.push(Replay { session, on, gave });
     }
     Ok(judge(record))

@@ -46,8 +46,8 @@ async fn shrink(lane: &mut Lane, record: &Record, limit: Duration) -> Option<Pla
     // Below the level that is checked, the kinds of anomalies are what the user wants to see. Else they are faces of one bug.
     let weak = forms.isolation.starts_with("read-")
         || (lane.level == Level::Serializable && forms.isolation != "serializable");
-    let name = Some(violation.anomaly.name())
-        .filter(|name| weak && !name.starts_with("no-") && !record.test_case.crash);
+    let name =
+        Some(violation.anomaly.name()).filter(|name| weak && !name.starts_with("no-") && !record.life.crash);
     let mut shrinker = Shrinker {
         fillings: lane.family.fillings.clone(),
         deadline: lane.server.host.now().saturating_add(limit),
@@ -82,11 +82,11 @@ async fn shrink(lane: &mut Lane, record: &Record, limit: Duration) -> Option<Pla
 
 /// The orders in which the server may have run the steps: as they were sent, or with one that was merely slow put later.
 fn real_orders(record: &Record) -> Vec<TestCase> {
-    let mut test_cases = vec![record.test_case.clone(); 2];
+    let mut test_cases = vec![record.life.clone(); 2];
     for &(at, until) in &record.waits {
-        let session = record.test_case.steps[at].session;
+        let session = record.life.steps[at].session;
         for to in at + 1..=until {
-            let test_case = edited(&record.test_case, |test_case| {
+            let test_case = edited(&record.life, |test_case| {
                 test_case.steps[at..=to].sort_by_key(|step| step.session == session)
             });
             if !test_cases.contains(&test_case) {

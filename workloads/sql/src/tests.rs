@@ -313,7 +313,7 @@ fn a_violation_shrinks_to_plain_forms_and_comes_again_from_a_plan() {
             .finish(lane.shrink(&test_cases.last().unwrap().record, Duration::MAX))
             .unwrap()
             .record
-            .test_case;
+            .life;
         assert_eq!(test_case.crash, flaw == Flaw::ForgetsLastCommit);
         assert!(
             test_case.steps.len() <= 5 && test_case.schema.len() == 1,
@@ -379,7 +379,7 @@ fn the_set_up_does_without_what_a_server_lacks_or_says_that_it_cannot() {
     };
     let (fake, mut lane) = lacking(&["), (", "IF EXISTS"]);
     fake.finish(lane.probe()).unwrap();
-    let mut test_cases = (0..300).map(|_| fake.finish(lane.next(false)).unwrap().record.test_case);
+    let mut test_cases = (0..300).map(|_| fake.finish(lane.next(false)).unwrap().record.life);
     let test_case = test_cases.find(|it| it.rows[0].len() > 1).unwrap();
     fake.finish(lane.close()).unwrap();
     assert!(fake.database().tables.is_empty());

@@ -219,7 +219,7 @@ impl Lanes {
             shrunk,
             shrinking,
         };
-        let case = self.plan.sql_case(&found.smallest().record.test_case, shrinking);
+        let case = self.plan.sql_case(&found.smallest().record.life, shrinking);
         let is_known = self.plan.known.iter().any(|mark| mark.matches(&case));
         if !is_known && self.plan.on_violation == OnViolation::Stop {
             self.is_stopped.store(true, Relaxed);

@@ -100,7 +100,7 @@ impl Ledger {
         self.counts.info += u64::from(!is_judged);
         let is_kept = match &played.verdict {
             TestCaseVerdict::Invalid(_) => return Some(played),
-            TestCaseVerdict::Valid if played.record.test_case.crash => self.has_room("crash", VALID_KEPT),
+            TestCaseVerdict::Valid if played.record.life.crash => self.has_room("crash", VALID_KEPT),
             TestCaseVerdict::Valid => self.has_room("valid", VALID_KEPT),
             TestCaseVerdict::NotJudged(why) => self.has_room(why.name(), OTHERS_KEPT),
         };
@@ -112,7 +112,7 @@ impl Ledger {
     }
 
     /// Whether repeats have had their share of the time, and this test case has all that one of them needs.
-    pub(super) fn looks_like_a_repeat(&self, Record { test_case, .. }: &Record) -> bool {
+    pub(super) fn looks_like_a_repeat(&self, Record { life: test_case, .. }: &Record) -> bool {
         let has = |form: &String| {
             test_case.schema_forms.contains(form)
                 || test_case
@@ -145,7 +145,7 @@ impl Ledger {
         let is_first = match found.shrinking {
             Shrinking::Done => self
                 .seen
-                .insert((violation.forms.clone(), record.test_case.crash, name)),
+                .insert((violation.forms.clone(), record.life.crash, name)),
             _ => self.has_room(if is_known { "known" } else { "not shrunk" }, OTHERS_KEPT),
         };
         if !is_first {
@@ -157,8 +157,8 @@ impl Ledger {
             .forms
             .iter()
             .map(String::as_str)
-            .chain(record.test_case.crash.then_some("a crash"));
-        let size = counted(record.test_case.steps.len() as u64, "statement");
+            .chain(record.life.crash.then_some("a crash"));
+        let size = counted(record.life.steps.len() as u64, "statement");
         let line = format!(
             "{name} in {size}{}",
             String::from_iter(parts.map(|it| format!(", {it}")))
@@ -178,7 +178,7 @@ impl Ledger {
             (None, _) => {}
         }
         if self.first.as_ref().is_none_or(|first| found.shrinking < first.0) {
-            self.first = Some((found.shrinking, found.smallest().record.test_case.clone()));
+            self.first = Some((found.shrinking, found.smallest().record.life.clone()));
         }
     }
 
