@@ -54,23 +54,31 @@
 mod cargo_test_api;
 mod check;
 mod cli;
+#[cfg(target_os = "linux")]
+mod compare;
 mod judge;
 #[cfg(target_os = "linux")]
 mod maelstrom;
-mod nights;
+#[cfg(target_os = "linux")]
+mod matrix;
+mod matrix_run;
 mod os;
 #[cfg(target_os = "linux")]
 mod plan;
 mod registry;
+#[cfg(target_os = "linux")]
+mod remote;
 #[cfg(target_os = "linux")]
 mod reproduce;
 #[cfg(target_os = "linux")]
 mod run;
 mod script;
 mod search;
+mod serve;
 mod simulate;
 mod statistics;
 mod text;
+mod triage;
 mod verdict;
 
 use std::process::ExitCode;

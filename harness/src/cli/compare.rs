@@ -3,8 +3,8 @@
 use partita_checker::Verdict;
 
 use super::{Failure, print, print_json, run_options, say};
-use crate::nights::compare::gather_results::Sides;
-use crate::nights::compare::table;
+use crate::compare::gather_results::Sides;
+use crate::compare::table;
 
 /// Arguments of `compare`.
 #[derive(clap::Args)]

@@ -20,11 +20,11 @@ use serde_json::json;
 use self::status::Status;
 use super::shrink::progress_text;
 use super::{Failure, last_run, print_json, run_options, say, terminal, units};
-use crate::nights::matrix_run::directory::RESULT;
-use crate::nights::matrix_run::shard::Shard;
-use crate::nights::remote::{Machines, send_results};
+use crate::matrix_run::directory::RESULT;
+use crate::matrix_run::shard::Shard;
 use crate::os::files;
 use crate::plan::RunRequest;
+use crate::remote::{Machines, send_results};
 use crate::reproduce::confirmation::{Confirmation, InHunt, Repeat, casts_doubt};
 use crate::reproduce::shrink::Progress as Step;
 use crate::reproduce::{exact_replay, on_ext4};
@@ -40,7 +40,7 @@ use crate::search::hunt::saved_state::{Corpus, Manner};
 use crate::search::hunt::summary::HuntSummary;
 use crate::search::hunt::{self, FAULTS, Hunt, RUN_SECONDS};
 use crate::text::console::json_result;
-use crate::verdict::groups::known;
+use crate::triage::known;
 
 /// Arguments of `hunt`: the options of `run` that choose the system, and how long to hunt.
 #[derive(clap::Args)]

@@ -10,14 +10,14 @@ use partita_checker::Verdict;
 use super::clean::remove_old;
 use super::terminal::{self, BOLD};
 use super::{Failure, print, print_json, run_options, say, simulate, units};
-use crate::nights::matrix::{self, MatrixOptions, Parsers, on_machines, scheduler};
-use crate::nights::matrix_run::directory::{MatrixDir, MatrixRun};
-use crate::nights::matrix_run::matrix_test::{Kind, TestResult};
-use crate::nights::matrix_run::summary::{MatrixSummary, json};
-use crate::nights::matrix_run::{self, markdown};
-use crate::nights::remote::{Machines, Progress, send_results};
+use crate::matrix::{self, MatrixOptions, Parsers, on_machines, scheduler};
+use crate::matrix_run::directory::{MatrixDir, MatrixRun};
+use crate::matrix_run::matrix_test::{Kind, TestResult};
+use crate::matrix_run::summary::{MatrixSummary, json};
+use crate::matrix_run::{self, markdown};
 use crate::os::files;
 use crate::plan::RunRequest;
+use crate::remote::{Machines, Progress, send_results};
 use crate::run::directory::retention::Retention;
 use crate::text::console;
 use crate::text::units::stamp;
@@ -287,7 +287,7 @@ fn line(place: &str, done: &TestResult) -> String {
 mod tests {
     use super::*;
     use crate::cli::tests::pretty;
-    use crate::nights::matrix_run::summary::tests::sample_matrix_run;
+    use crate::matrix_run::summary::tests::sample_matrix_run;
     use crate::text::documented_formats::assert_documented;
 
     #[test]

@@ -6,8 +6,8 @@ use partita_checker::Verdict;
 
 use super::Failure;
 use super::matrix::{conclude, in_new_directory};
-use crate::nights::matrix_run::directory::MatrixDir;
-use crate::nights::matrix_run::merge::merge;
+use crate::matrix_run::directory::MatrixDir;
+use crate::matrix_run::merge::merge;
 
 /// Arguments of `merge`.
 #[derive(clap::Args)]

@@ -3,8 +3,8 @@
 use partita_checker::Verdict;
 
 use super::Failure;
-use crate::nights::remote::send_results;
-pub(super) use crate::nights::remote::send_results::Arguments;
+use crate::remote::send_results;
+pub(super) use crate::remote::send_results::Arguments;
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     send_results::main(arguments)?;

@@ -9,7 +9,7 @@ use partita_checker::Verdict;
 use partita_reports::run::RunFile;
 
 use super::{Failure, print, say};
-use crate::nights::serve::server;
+use crate::serve::server;
 use crate::verdict::failure::usage;
 
 /// Arguments of `serve`.

@@ -13,7 +13,7 @@ use partita_workloads::ordered_map::{is_on_map, keyed};
 
 use super::failpoints::fails_a_call;
 use super::{FaultStep, Plan, RunRequest, Step, failpoints, nemesis_syntax, variables};
-use crate::verdict::groups::trigger::{Need, STOP, Trigger, with_milder, with_milder_faults, without_milder};
+use crate::triage::trigger::{Need, STOP, Trigger, with_milder, with_milder_faults, without_milder};
 
 impl Plan {
     /// The functions of its object that the load may call.
@@ -342,7 +342,7 @@ fn plainer_calls(op: &Op, has_call: &dyn Fn(&str) -> bool) -> Vec<Step> {
 mod tests {
     use super::*;
     use crate::plan::tests::Definition;
-    use crate::verdict::groups::tests::trigger;
+    use crate::triage::tests::trigger;
 
     #[test]
     fn a_batch_gives_way_to_the_plainer_calls_that_are_allowed() {
@@ -378,6 +378,6 @@ mod tests {
     fn each_milder_fault_exists() {
         let milder = fault::all().flat_map(|it| Need::Fault(it.name().into()).and_milder().nth(1));
         let found = milder.filter(|need| matches!(need, Need::Fault(name) if fault::find(name).is_some()));
-        assert_eq!(found.count(), crate::verdict::groups::trigger::MILDER.len());
+        assert_eq!(found.count(), crate::triage::trigger::MILDER.len());
     }
 }

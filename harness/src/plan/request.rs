@@ -20,7 +20,7 @@ use super::option_values::{
 use super::{AttachedNode, DrawnByTestCases, FaultStep, ScheduleTable, Step, ValueSize, nemesis_syntax};
 use crate::registry::consistency::Consistency;
 use crate::text::units;
-use crate::verdict::groups::known::Suppression;
+use crate::triage::known::Suppression;
 
 /// The version of `plan.toml`.
 pub(super) const FORMAT: u32 = 1;

@@ -10,9 +10,9 @@ use partita_targets::Target;
 
 use super::{Load, OnViolation, Plan, RunRequest, is_crash};
 use crate::registry::consistency::Consistency;
-use crate::verdict::groups::signature::Signature;
-use crate::verdict::groups::trigger::Need;
-use crate::verdict::groups::{Case, Shrank};
+use crate::triage::signature::Signature;
+use crate::triage::trigger::Need;
+use crate::triage::{Case, Shrank};
 
 /// The only fault that test cases take from a set.
 const KILL: &str = "kill";

@@ -5,7 +5,7 @@ use partita_generator::settings::{Settings, Value};
 use partita_nemesis::fault;
 
 use super::{Plan, RunRequest, Step, failpoints};
-use crate::verdict::groups::trigger::with_milder_faults;
+use crate::triage::trigger::with_milder_faults;
 
 /// The setting by which a fault does without the strict disks that it usually needs.
 const RULES: &str = "rules";

@@ -20,8 +20,8 @@ use crate::os::files;
 use crate::plan::Plan;
 use crate::run::control;
 use crate::run::virtual_time::departures::Departures;
-use crate::verdict::groups::Case;
-use crate::verdict::groups::known::Suppression;
+use crate::triage::Case;
+use crate::triage::known::Suppression;
 use crate::verdict::secrets::load_hidden;
 use crate::verdict::{CheckKind, Doubt};
 

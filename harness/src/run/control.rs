@@ -21,7 +21,7 @@ use crate::judge::violations;
 use crate::os::files;
 use crate::plan::{Load, OnViolation, Plan};
 use crate::text::console::shortened;
-use crate::verdict::groups::trigger::{Need, STOP, with_milder};
+use crate::triage::trigger::{Need, STOP, with_milder};
 use crate::verdict::secrets::Secrets;
 use crate::verdict::{CheckKind, Doubt};
 use partita_reports::node_record::NodeRecord;

@@ -3,12 +3,11 @@
 //! Real and simulated runs both end here, so nothing in this module needs a cluster, a plan or Linux. [`conclude`] goes
 //! the whole way. A real run takes the same steps one by one, because it prints the verdict before the report is ready.
 //!
-//! A command that reaches no verdict ends in a [`failure`]. The violations of many runs are sorted into [`groups`].
+//! A command that reaches no verdict ends in a [`failure`].
 
 mod check_kinds;
 pub(crate) mod doubt;
 pub(crate) mod failure;
-pub(crate) mod groups;
 mod outcome;
 pub(crate) mod secrets;
 mod site;

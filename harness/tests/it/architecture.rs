@@ -50,10 +50,10 @@ const CRATES: &[(&str, &str, &[&str])] = &[
         "servers/simulator",
         &["partita-delta-debug", "partita-protocols"],
     ),
-    ("partita-kernel", "nemesis/kernel", &[]),
+    ("partita-kernel", "kernel", &[]),
     (
         "partita-virtual-time",
-        "nemesis/virtual-time",
+        "virtual-time",
         &["partita-generator", "partita-history", "partita-kernel"],
     ),
     (
@@ -321,6 +321,7 @@ fn what_renders_findings_calls_no_check() {
     let folders = [
         "reports/src",
         "harness/src/maelstrom/store",
+        "harness/src/triage",
         "harness/src/verdict",
     ];
     let files = [
@@ -368,11 +369,11 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "text statistics",
             "os script",
-            "registry verdict",
+            "registry verdict triage",
             "judge",
             "plan check simulate",
             "run",
-            "reproduce nights",
+            "reproduce matrix matrix_run remote compare serve",
             "search maelstrom",
             "cli",
             "cargo_test_api",

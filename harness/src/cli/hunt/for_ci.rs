@@ -7,7 +7,7 @@ use partita_reports::markup::{escape_markdown, fence};
 use super::Failure;
 use super::output::details;
 use crate::search::hunt::summary::HuntSummary;
-use crate::verdict::groups::known;
+use crate::triage::known;
 
 /// With these limits, a summary fits into a comment on a pull request, which GitHub allows 65,536 characters.
 const BLOCK_MAX: usize = 20_000;

@@ -12,19 +12,19 @@ use serde_json::json;
 use super::super::terminal::painted;
 use super::super::{Failure, last_run, print, print_json, print_painted, say};
 use super::Arguments;
-use crate::nights::matrix_run::directory::RESULT;
-use crate::nights::remote::Progress;
+use crate::matrix_run::directory::RESULT;
 use crate::os::files;
 use crate::os::own_executable::{command, quoted_path};
 use crate::plan::Plan;
+use crate::remote::Progress;
 use crate::search::hunt::saved_state::Corpus;
 use crate::search::hunt::summary::minutes;
 use crate::search::hunt::{replays, shards};
 use crate::text::console::{json_result, plain};
 use crate::text::units::counted;
+use crate::triage::known;
+use crate::triage::show::Listing;
 use crate::verdict::failure::usage;
-use crate::verdict::groups::known;
-use crate::verdict::groups::show::Listing;
 
 /// `corpus` is that of a hunt that has not begun.
 pub(super) fn main(

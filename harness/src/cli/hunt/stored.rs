@@ -10,7 +10,7 @@ use crate::os::own_executable::command;
 use crate::plan::Plan;
 use crate::search::hunt::directory::{HuntDir, SET_ASIDE};
 use crate::search::hunt::{self, Hunt};
-use crate::verdict::groups::known;
+use crate::triage::known;
 
 /// The hunt in this directory, with its stored options.
 pub(super) fn resume(directory: &Path) -> anyhow::Result<Hunt> {

@@ -24,8 +24,8 @@ use crate::run::finish::judging::Judging;
 use crate::run::phases::Ran;
 use crate::run::progress::OnInterrupt;
 use crate::run::virtual_time::departures;
+use crate::triage::known;
 use crate::verdict;
-use crate::verdict::groups::known;
 use crate::verdict::secrets::{Secrets, load_hidden};
 
 /// The progress message while only the report is missing.

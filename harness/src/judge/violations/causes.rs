@@ -4,9 +4,9 @@
 //! it elects a leader that lacks one, and only that can cause anything. Until then, the rest of the run is judged as usual.
 
 use self::Effects::{Anything, Only};
+use crate::triage::known::Suppression;
+use crate::triage::signature::{HISTORY, Signature};
 use crate::verdict::CheckKind;
-use crate::verdict::groups::known::Suppression;
-use crate::verdict::groups::signature::{HISTORY, Signature};
 
 enum Effects {
     Only(&'static [&'static [&'static str]]),

@@ -15,7 +15,7 @@ use super::earlier;
 use super::evidence::Evidence;
 use super::work_in_flight::Settling;
 use crate::text::log_templates::{error_template, readable};
-use crate::verdict::groups::signature::{HISTORY, LAGGING, Signature, UNAVAILABLE};
+use crate::triage::signature::{HISTORY, LAGGING, Signature, UNAVAILABLE};
 use crate::verdict::{CheckKind, Site, deciding};
 
 #[derive(Clone, Default)]

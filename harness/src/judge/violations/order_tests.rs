@@ -4,8 +4,8 @@ use partita_history::{Call, History};
 
 use super::*;
 use crate::judge::circumstances::BrokenInvariant;
-use crate::verdict::groups::Case;
-use crate::verdict::groups::known::Suppression;
+use crate::triage::Case;
+use crate::triage::known::Suppression;
 
 /// The violations of a run that has had these, one a second. `stale` is explained, and `wrong` is an answer that is not.
 fn violations(names: &str, has_no_data: bool) -> Vec<Violation> {

@@ -12,7 +12,7 @@ use crate::plan::Plan;
 use crate::reproduce::on_ext4;
 use crate::run::subprocess::{self, Check, Outcome};
 use crate::text::units::counted;
-use crate::verdict::groups::Case;
+use crate::triage::Case;
 use crate::verdict::{CheckKind, Doubt, EndReason};
 
 const LATE_TRIES: usize = 3;

@@ -17,7 +17,7 @@ use crate::plan::{FaultStep, Plan, Step, failpoints, is_crash, is_step};
 use crate::registry::name_lookup;
 use crate::reproduce::starts::{self, Heir};
 use crate::run::clients::maintenance;
-use crate::verdict::groups::trigger::{STOP, with_milder_faults};
+use crate::triage::trigger::{STOP, with_milder_faults};
 
 /// The test cases have so many of the last steps before the violation. A longer one would not shrink in time.
 const LENGTHS: [usize; 3] = [40, 160, 2_000];

@@ -20,7 +20,7 @@ use crate::os::jobs::{self, keep_to_processor};
 use crate::plan::{Plan, RunRequest, Step, error_ending};
 use crate::reproduce::small_run::{self, SMALL_PLAN};
 use crate::run::subprocess::{self, Outcome};
-use crate::verdict::groups::signature::Signature;
+use crate::triage::signature::Signature;
 use crate::verdict::{CheckKind, EndReason};
 
 const REPEATS: &str = "repeats.json";

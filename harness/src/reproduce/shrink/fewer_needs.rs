@@ -4,7 +4,7 @@ use super::other_ways::{making_up_for, trigger_of};
 use super::plan_reductions::changed;
 use super::search::Search;
 use crate::plan::{Plan, Step};
-use crate::verdict::groups::trigger::{Need, Trigger, with_milder};
+use crate::triage::trigger::{Need, Trigger, with_milder};
 
 const TRYING: &str = "trying what the violation needs";
 /// Where a seed decides what a crash loses, or how threads run, a plan is also tried with so many others.

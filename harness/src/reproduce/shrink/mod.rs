@@ -54,9 +54,9 @@ use self::sighting::Violations;
 pub(crate) use self::trials::{FEW_FAULTS, Tally, Totals};
 use self::trials::{Runner as _, Trials};
 use crate::plan::Plan;
-use crate::verdict::groups::Shrank;
-use crate::verdict::groups::signature::Signature;
-use crate::verdict::groups::trigger::Trigger;
+use crate::triage::Shrank;
+use crate::triage::signature::Signature;
+use crate::triage::trigger::Trigger;
 
 /// After repeats, a smaller plan gets enough tries to fail this often on average. One that fails as often as the original is then
 /// missed about one time in seven.

@@ -13,9 +13,9 @@ use super::plan_reductions::changed;
 use super::search::Search;
 use crate::os::files;
 use crate::plan::{Plan, Step, failpoints, is_crash};
+use crate::triage::signature::Signature;
+use crate::triage::trigger::{Need, Trigger};
 use crate::verdict::CheckKind;
-use crate::verdict::groups::signature::Signature;
-use crate::verdict::groups::trigger::{Need, Trigger};
 
 /// So many puts stand in for a maintenance call.
 const FILLS: [usize; 2] = [8, 32];
@@ -322,11 +322,11 @@ mod tests {
     use super::*;
     use crate::plan::RunRequest;
     use crate::plan::tests::Definition;
-    use crate::verdict::groups::show::listed;
+    use crate::triage::show::listed;
 
     #[test]
     fn another_way_to_delete_goes_with_each_way_to_fill() {
-        use crate::verdict::groups::tests::trigger;
+        use crate::triage::tests::trigger;
         let all = ["delete(), flush(), get()", "delete(), get()"]
             .map(trigger)
             .into();

@@ -3,7 +3,7 @@
 use super::pins::is_pinned;
 use super::search::Search;
 use crate::plan::Plan;
-use crate::verdict::groups::signature::Signature;
+use crate::triage::signature::Signature;
 
 /// When it applies, and what it tries.
 type Pass = (

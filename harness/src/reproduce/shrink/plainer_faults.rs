@@ -12,7 +12,7 @@ use super::test_case_reductions::{restarts, steps};
 use crate::plan::failpoints::only;
 use crate::plan::{FaultStep, Plan, Step, failpoints, is_crash};
 use crate::reproduce::starts::{self, Heir};
-use crate::verdict::groups::trigger::{STOP, with_milder_faults};
+use crate::triage::trigger::{STOP, with_milder_faults};
 
 /// If a fault may have struck in at most so many calls, a crash is tried after each.
 const PLACES_MAX: usize = 4;

@@ -12,8 +12,8 @@ use super::sighting::Nearness;
 use super::trials::{FEW_FAULTS, Trials};
 use super::{fewer_nodes, pins, plainer_faults};
 use crate::plan::{Plan, RunRequest, failpoints, variables};
-use crate::verdict::groups::signature::Signature;
-use crate::verdict::groups::trigger::Trigger;
+use crate::triage::signature::Signature;
+use crate::triage::trigger::Trigger;
 
 /// So many groups of a list are proposed at a time: each is a whole plan, and all are outdated once one has failed.
 pub(super) const GROUPS: usize = 8;

@@ -12,7 +12,7 @@ use crate::judge::violations::{self, Violation};
 use crate::os::files;
 use crate::plan::Plan;
 use crate::run::observe::hits;
-use crate::verdict::groups::signature::Signature;
+use crate::triage::signature::Signature;
 
 /// A violation in a run. All times are milliseconds since the load began.
 #[derive(Clone, Debug, Default)]

@@ -5,8 +5,8 @@ use std::path::Path;
 use partita_checker::sql::TestCases;
 
 use crate::plan::Plan;
-use crate::verdict::groups::Case;
-use crate::verdict::groups::known::{self, Suppression};
+use crate::triage::Case;
+use crate::triage::known::{self, Suppression};
 
 /// One case for each trigger.
 pub(super) fn of(plan: &Plan, run: &Path, suppressions: &[Suppression]) -> anyhow::Result<Vec<Case>> {

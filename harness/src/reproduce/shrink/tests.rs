@@ -13,9 +13,9 @@ use super::sighting::{Nearness, Request, Sighting, Span};
 use super::trials::{Failing, Purpose, Runner, Tally, Trials, Tried};
 use crate::plan::Plan;
 use crate::plan::tests::asked;
-use crate::verdict::groups::signature::Signature;
-use crate::verdict::groups::tests::trigger;
-use crate::verdict::groups::trigger::{Trigger, with_milder};
+use crate::triage::signature::Signature;
+use crate::triage::tests::trigger;
+use crate::triage::trigger::{Trigger, with_milder};
 
 /// What a run of a plan gives, by a random number below 1.
 type System<'a> = &'a dyn Fn(&Plan, f64) -> Tried;

@@ -13,7 +13,7 @@ use super::trials::Trials;
 use crate::plan::tests::{Definition, lacks_disks};
 use crate::plan::{Plan, RunRequest, Step};
 use crate::reproduce::{small_run, starts};
-use crate::verdict::groups::signature::Signature;
+use crate::triage::signature::Signature;
 
 const DEFINITION: &str = r#"
     variables.mode = { values = ["a", "b", "c"], changes = true }

@@ -4,7 +4,7 @@ use super::guesses::Evidence;
 use super::plan_reductions::{changed, with_rate, with_seed};
 use super::{as_test_case, pins};
 use crate::plan::{Plan, failpoints};
-use crate::verdict::groups::signature::Signature;
+use crate::triage::signature::Signature;
 
 /// A run there costs in proportion to its requests.
 const RATE: f64 = 100.0;

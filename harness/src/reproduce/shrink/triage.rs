@@ -1,4 +1,4 @@
-//! The [cases](crate::verdict::groups) of a run: at once by their signatures, and again when they are shrunk.
+//! The [cases](crate::triage) of a run: at once by their signatures, and again when they are shrunk.
 
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
@@ -12,10 +12,10 @@ use super::{Options, Shrinking, as_test_case, shrink_to, sql_cases};
 use crate::judge::violations::Violation;
 use crate::os::files;
 use crate::plan::Plan;
-use crate::verdict::groups::known::{self, Suppression};
-use crate::verdict::groups::signature::Signature;
-use crate::verdict::groups::trigger::{Trigger, has_fault, with_milder};
-use crate::verdict::groups::{Case, Shrank};
+use crate::triage::known::{self, Suppression};
+use crate::triage::signature::Signature;
+use crate::triage::trigger::{Trigger, has_fault, with_milder};
+use crate::triage::{Case, Shrank};
 use crate::verdict::secrets::load_hidden;
 
 /// A plan must pass so often without something to show that it needs that, and fail so often with it.

@@ -25,8 +25,8 @@ use crate::run::recovery::replica_catch_up;
 use crate::run::watchers::Watchers;
 use crate::run::watchers::online_checker::Alarm;
 use crate::run::watchers::protocol_invariants::InvariantChecker;
+use crate::triage::trigger::STOP;
 use crate::verdict::EndReason;
-use crate::verdict::groups::trigger::STOP;
 
 pub(super) struct Clients;
 

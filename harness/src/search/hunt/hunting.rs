@@ -20,7 +20,7 @@ use super::room::Room;
 use super::saved_state::{Corpus, Schedule, StoredViolation};
 use super::steering::{Steering, with_aimed_crashes};
 use crate::judge::circumstances::Circumstances;
-use crate::nights::matrix_run::merge::target_version;
+use crate::matrix_run::merge::target_version;
 use crate::os::files;
 use crate::plan::Plan;
 use crate::reproduce::confirmation::{Confirmation, InHunt, failed_start};
@@ -28,10 +28,10 @@ use crate::run::directory;
 use crate::run::subprocess::Outcome;
 use crate::search::driver::{Driver, Search, Turn};
 use crate::search::tally::Ending;
+use crate::triage::signature::Signature;
+use crate::triage::trigger::{Need, with_milder};
+use crate::triage::{Case, Shrank};
 use crate::verdict::EndReason;
-use crate::verdict::groups::signature::Signature;
-use crate::verdict::groups::trigger::{Need, with_milder};
-use crate::verdict::groups::{Case, Shrank};
 
 /// The number of the run that looks for common bugs.
 const FIRST: u64 = 0;

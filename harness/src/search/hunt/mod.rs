@@ -57,12 +57,12 @@ use self::summary::Work;
 use crate::plan::{DrawnByTestCases, OnViolation, Plan, RunRequest, node_names, variables};
 use crate::search::tally::Tally;
 use crate::text::units::stamp;
+use crate::triage::end_night;
+use crate::triage::known::{self, Suppression};
+use crate::triage::signature::HISTORY;
+use crate::triage::trigger::Need;
 use crate::verdict::CheckKind;
 use crate::verdict::failure::Failure;
-use crate::verdict::groups::end_night;
-use crate::verdict::groups::known::{self, Suppression};
-use crate::verdict::groups::signature::HISTORY;
-use crate::verdict::groups::trigger::Need;
 
 /// The default faults: those that a correct server survives.
 pub(crate) const FAULTS: &str = "hard";

@@ -11,10 +11,10 @@ use crate::judge::violations;
 use crate::os::files;
 use crate::plan::{Plan, RunRequest, variables};
 use crate::run::subprocess::Outcome;
+use crate::triage::Case;
+use crate::triage::show::PLANS;
+use crate::triage::trigger::with_milder_faults;
 use crate::verdict::EndReason;
-use crate::verdict::groups::Case;
-use crate::verdict::groups::show::PLANS;
-use crate::verdict::groups::trigger::with_milder_faults;
 
 /// The plans that are to be tried in this night.
 pub(super) struct Replays(Vec<Replay>);

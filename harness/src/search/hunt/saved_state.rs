@@ -17,9 +17,9 @@ use super::reached::Reached;
 use super::warnings::{Warnings, WorstOutages};
 use crate::judge::evidence::Tried;
 use crate::text::units::counted;
+use crate::triage::Case;
+use crate::triage::known::Suppression;
 use crate::verdict::CheckKind;
-use crate::verdict::groups::Case;
-use crate::verdict::groups::known::Suppression;
 
 /// The version of `corpus.json`.
 pub(crate) const FORMAT: u32 = 1;

@@ -9,13 +9,13 @@ use partita_checker::Verdict;
 use serde::{Deserialize, Serialize};
 
 use super::saved_state::Corpus;
-use crate::nights::matrix_run::directory::{RESULT, ShardVersion};
-use crate::nights::matrix_run::shard::Placement;
-use crate::nights::matrix_run::summary::version_warnings;
-use crate::nights::remote::{Machines, SentFiles, Work};
+use crate::matrix_run::directory::{RESULT, ShardVersion};
+use crate::matrix_run::shard::Placement;
+use crate::matrix_run::summary::version_warnings;
 use crate::os::files;
+use crate::remote::{Machines, SentFiles, Work};
 use crate::text::units::{counted, stamp};
-use crate::verdict::groups::{Case, end_night, known};
+use crate::triage::{Case, end_night, known};
 
 /// The cases of all hunts in a directory.
 const CASES: &str = "cases.json";

@@ -12,9 +12,9 @@ use rand::seq::IndexedRandom;
 
 use crate::judge::violations::causes;
 use crate::plan::{Plan, failpoints, is_crash};
+use crate::triage::Case;
+use crate::triage::trigger::{Need, Trigger, with_milder, with_milder_faults};
 use crate::verdict::CheckKind;
-use crate::verdict::groups::Case;
-use crate::verdict::groups::trigger::{Need, Trigger, with_milder, with_milder_faults};
 
 /// A run that shows a case again weighs as much as so many that had its needs, and did not.
 const COST_OF_A_REPEAT: u32 = 6;
@@ -130,8 +130,8 @@ impl Steering {
 mod tests {
     use super::*;
     use crate::plan::tests::asked;
-    use crate::verdict::groups::show::listed;
-    use crate::verdict::groups::tests::case;
+    use crate::triage::show::listed;
+    use crate::triage::tests::case;
 
     /// What a hundred runs have, after a case with these needs has come twice, and has stayed away so often.
     fn runs(trigger: &str, passes: u32) -> BTreeMap<String, u32> {

@@ -14,10 +14,10 @@ use crate::os::own_executable::command;
 use crate::plan::Plan;
 use crate::search::tally::{Summary, Tally};
 use crate::text::units::counted;
+use crate::triage::Case;
+use crate::triage::known::{self, Suppression};
+use crate::triage::show::Listing;
 use crate::verdict::doubt::NEVER_RIGHT;
-use crate::verdict::groups::Case;
-use crate::verdict::groups::known::{self, Suppression};
-use crate::verdict::groups::show::Listing;
 
 /// So many findings are named in the reason.
 const NAMES_MAX: usize = 3;

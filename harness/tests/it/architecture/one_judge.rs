@@ -69,7 +69,7 @@ fn no_fact_or_reason_decides_anything() {
         "cli/simulate/maelstrom",
         "judge/earlier/mod",
         "judge/remarks",
-        "nights/serve/side_by_side",
+        "serve/side_by_side",
         "reproduce/bug_report/mod",
         "search/hunt/warnings",
         "search/node_search",

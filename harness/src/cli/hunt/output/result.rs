@@ -14,7 +14,7 @@ use crate::search::hunt::saved_state::{Unexplained, WEAK};
 use crate::search::hunt::summary::{HuntSummary, minutes};
 use crate::text::console::plain;
 use crate::text::units::counted;
-use crate::verdict::groups::{Case, known};
+use crate::triage::{Case, known};
 
 /// So many functions or values are named in a line.
 const NAMES_MAX: usize = 40;

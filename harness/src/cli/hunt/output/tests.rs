@@ -17,8 +17,8 @@ use crate::search::hunt::saved_state::WEAK;
 use crate::search::hunt::saved_state::tests::{corpus, result, schedule};
 use crate::search::hunt::summary::Work;
 use crate::text::documented_formats::assert_documented;
-use crate::verdict::groups::tests::{case, suppressions_of};
-use crate::verdict::groups::{Case, show};
+use crate::triage::tests::{case, suppressions_of};
+use crate::triage::{Case, show};
 
 fn text(summary: &HuntSummary<'_>) -> String {
     super::text(summary, false)

@@ -7,7 +7,7 @@ use partita_workloads::{Workload, covered_by};
 
 use crate::plan::{Plan, fitting_workloads, is_crash};
 use crate::registry::name_lookup::built_in_workload;
-use crate::verdict::groups::trigger::STOP;
+use crate::triage::trigger::STOP;
 
 /// A workload weighs as much as it has functions, up to this number: more kinds of calls reach more code. The known bugs of etcd need
 /// its workloads with compactions and watches, and none needs one of the many that only make transactions.

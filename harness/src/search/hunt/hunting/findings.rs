@@ -14,7 +14,7 @@ use crate::search::hunt::one_run::{self, Broken, Finished};
 use crate::search::hunt::replays;
 use crate::search::hunt::saved_state::RunResult;
 use crate::search::tally::Ending;
-use crate::verdict::groups::{Case, are_known, unjudged_percent};
+use crate::triage::{Case, are_known, unjudged_percent};
 use crate::verdict::{CheckKind, EndReason};
 
 const GAVE_UP: &str = "the checker gave up, beside a known violation";

@@ -1,0 +1,277 @@
+//! Triage: which violations are one bug, and which bugs are [known]. Nothing here starts a run.
+//!
+//! A violation has a [signature] as soon as it is seen. Shrinking may then prove what it [needs](trigger), its trigger. A [`Case`] counts
+//! the violations that its own suppression matches, and is [shown](show) as one group. It remembers its [tries] from night to night.
+
+pub(crate) mod known;
+pub(crate) mod show;
+pub(crate) mod signature;
+#[cfg(test)]
+pub(crate) mod tests;
+pub(crate) mod tries;
+pub(crate) mod trigger;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use self::known::Suppression;
+use self::signature::Signature;
+use self::tries::Tries;
+use self::trigger::{Need, Trigger};
+use crate::verdict::Site;
+
+/// A case is forgotten once it has stayed away for so many nights, unless further tries can still show whether it is fixed.
+const REMEMBERED_NIGHTS: u64 = 30;
+
+/// How far shrinking got; the best first.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(crate) enum Shrank {
+    /// The plan fails reliably, and passed without each of its needs.
+    Fully,
+    /// Some of the needs may not matter.
+    #[default]
+    Partly,
+    /// The violation did not come again, so the needs are only what its run had.
+    NotRepeated,
+}
+
+/// The violations of one bug, and one of them as an example.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Case {
+    pub(crate) signature: Signature,
+    /// If earlier versions gave it another signature: the message of that, by which their suppressions go.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) former_message: String,
+    /// These two follow from the signature. Earlier versions stored only them.
+    pub(crate) symptom: String,
+    pub(crate) is_telling: bool,
+    /// The names under which it has shown, that of the example first.
+    pub(crate) anomalies: Vec<String>,
+    /// Its name in its first result. It keeps that, since CI follows a test by its name.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) reported_as: Option<String>,
+    pub(crate) object: String,
+    #[serde(rename = "needs")]
+    pub(crate) trigger: Trigger,
+    /// Other needs with which the test case of the example has failed too.
+    #[serde(rename = "or_needs")]
+    pub(crate) other_triggers: BTreeSet<Trigger>,
+    pub(crate) shrank: Shrank,
+    /// Whether shrinking was tried on its example.
+    pub(crate) was_shrunk: bool,
+    /// How often the plan of its example showed it again, and in how many runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) repeated: Option<(u64, u64)>,
+    pub(crate) tries: Tries,
+    /// In the run that found the example.
+    pub(crate) site: Site,
+    /// The later violations that it can have caused. Those of other runs than the example's have no site.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) followed: Vec<Case>,
+    /// The part of that run's load which came after the first of those that has no suppression of its own.
+    pub(crate) unjudged_percent: u64,
+    /// If a suppression matches it: the note of that.
+    pub(crate) known: Option<String>,
+    pub(crate) count: u64,
+    /// How many of those no final result has reported yet. A night that is killed leaves them to the next.
+    pub(crate) recent: u64,
+    /// For how many nights it had stayed away before this one.
+    pub(crate) absent_for: u64,
+    /// In UTC.
+    pub(crate) first_seen: String,
+    pub(crate) last_seen: String,
+    /// The numbers of the first and the last run, or test of a matrix, that had it.
+    pub(crate) first: u64,
+    pub(crate) last: u64,
+    pub(crate) workload: String,
+    pub(crate) story: String,
+    /// Those of the shrunk test case, if it is one.
+    pub(crate) steps: Vec<String>,
+    /// The run that found the example, from the directory of the hunt or the night.
+    pub(crate) run: PathBuf,
+    /// The name of its smallest plan in that run. It is empty once the run is gone.
+    pub(crate) plan: String,
+    /// The text of the plan with which the next night begins.
+    pub(crate) saved_plan: String,
+}
+
+impl Case {
+    /// The position of the case that it belongs to.
+    pub(crate) fn among(&self, cases: &[Case]) -> Option<usize> {
+        // A field that a signature lacks must not take in those that have it.
+        let former = (!self.former_message.is_empty()).then(|| Signature {
+            check: self.signature.check.clone(),
+            message: self.former_message.clone(),
+            ..Signature::default()
+        });
+        let is_as_exact = |it: &Case| {
+            (it.signature.check.is_empty()
+                || it.signature == self.signature
+                || former.as_ref() == Some(&it.signature))
+                && it.is_proved() >= self.is_proved()
+        };
+        cases
+            .iter()
+            .position(|it| it.known == self.known && is_as_exact(it) && Suppression::of(it).matches(self))
+    }
+
+    /// Counts it among `cases`. Returns its position there.
+    pub(crate) fn add_to(self, cases: &mut Vec<Case>) -> usize {
+        let Some(at) = self.among(cases) else {
+            cases.push(self);
+            return cases.len() - 1;
+        };
+        let old = std::mem::take(&mut cases[at]);
+        let is_better = !old.has_run()
+            || self.was_shrunk && !old.was_shrunk
+            || old.signature != self.signature
+            || self.shrank == Shrank::Fully && old.shrank != Shrank::Fully;
+        let (mut example, other) = if is_better {
+            (self.clone(), &old)
+        } else {
+            (old.clone(), &self)
+        };
+        example.add_names(&other.anomalies);
+        example.add_followed(&other.followed);
+        // It needs no value that one of its runs did without. A crash at the start can't be shrunk, so only this tells its values.
+        if example.shrank != Shrank::Fully {
+            (example.trigger).retain(|it| !matches!(it, Need::Variable(_)) || other.trigger.contains(it));
+        }
+        // The tries are those of the saved plan, so it stays while it works.
+        if old.tries.hits > 0 && old.tries.misses == 0 && !(self.was_shrunk && self.repeats()) {
+            example.saved_plan.clone_from(&old.saved_plan);
+        }
+        let mut tries = old.tries;
+        tries.add(self.tries.recent_hits, self.tries.recent_runs);
+        // What shrinking has shown outlasts the run of the example.
+        if old.shrank == Shrank::Fully && old.is_proved() >= example.is_proved() {
+            if example.shrank != Shrank::Fully || old.is_proved() && !example.is_proved() {
+                example.saved_plan = old.saved_plan;
+            }
+            (
+                example.trigger,
+                example.other_triggers,
+                example.shrank,
+                example.steps,
+            ) = (old.trigger, old.other_triggers, old.shrank, old.steps);
+        }
+        cases[at] = Case {
+            reported_as: old.reported_as,
+            tries,
+            count: old.count + self.count,
+            recent: old.recent + self.recent,
+            absent_for: old.absent_for,
+            first: old.first,
+            first_seen: old.first_seen,
+            last: self.last,
+            last_seen: self.last_seen,
+            ..example
+        };
+        at
+    }
+
+    pub(crate) fn add_names(&mut self, names: &[String]) {
+        let new = Vec::from_iter(names.iter().filter(|it| !self.anomalies.contains(it)).cloned());
+        self.anomalies.extend(new);
+    }
+
+    fn add_followed(&mut self, others: &[Case]) {
+        for other in others.iter().filter(|it| it.recent > 0) {
+            match self
+                .followed
+                .iter_mut()
+                .find(|it| it.signature == other.signature)
+            {
+                Some(it) => (it.count, it.recent) = (it.count + other.count, it.recent + other.recent),
+                None => self.followed.push(Case {
+                    site: Site::default(),
+                    ..other.clone()
+                }),
+            }
+        }
+    }
+
+    /// What has followed it this time, and passes only because of its suppression.
+    pub(crate) fn excused(&self) -> impl Iterator<Item = &Case> {
+        self.followed
+            .iter()
+            .filter(|it| self.known.is_some() && it.fails())
+    }
+
+    /// Its tries, with those of this night.
+    pub(crate) fn all_tries(&self) -> Tries {
+        self.tries.settled(self.recent > 0)
+    }
+
+    pub(crate) fn is_probably_fixed(&self) -> bool {
+        self.all_tries().show_fix()
+    }
+
+    /// Whether it has not come this time, and nothing says that it is gone or known.
+    pub(crate) fn is_still_open(&self) -> bool {
+        self.known.is_none() && self.recent == 0 && !self.is_probably_fixed()
+    }
+
+    pub(crate) fn triggers(&self) -> impl Iterator<Item = &Trigger> {
+        [&self.trigger].into_iter().chain(&self.other_triggers)
+    }
+
+    /// Whether it is a test case of the workload `sql`. Its steps are then the lines of a script.
+    pub(crate) fn is_sql(&self) -> bool {
+        self.symptom == partita_workloads::sql::NAME
+    }
+
+    /// Whether its needs are a trigger. Among concurrent clients, a few runs without a violation prove nothing.
+    pub(crate) fn is_proved(&self) -> bool {
+        self.shrank == Shrank::Fully && (self.is_sql() || !self.steps.is_empty())
+    }
+
+    pub(crate) fn has_run(&self) -> bool {
+        !self.plan.is_empty()
+    }
+
+    pub(crate) fn has_shrunk_run(&self) -> bool {
+        self.has_run() && self.was_shrunk
+    }
+
+    pub(crate) fn repeats(&self) -> bool {
+        self.shrank != Shrank::NotRepeated
+    }
+
+    /// Whether no earlier result has had it.
+    pub(crate) fn is_new(&self) -> bool {
+        self.recent == self.count
+    }
+
+    /// Whether it fails this night.
+    pub(crate) fn fails(&self) -> bool {
+        self.known.is_none() && self.recent > 0
+    }
+}
+
+/// Whether a run with these cases may pass.
+pub(crate) fn are_known(cases: &[Case]) -> bool {
+    !cases.is_empty() && cases.iter().all(|it| it.known.is_some())
+}
+
+/// The part of the load of a run with these cases that their suppressions have left unjudged.
+pub(crate) fn unjudged_percent(cases: &[Case]) -> u64 {
+    let known = cases.iter().filter(|it| it.known.is_some());
+    known.map(|it| it.unjudged_percent).max().unwrap_or(0)
+}
+
+/// Makes the cases of a night whose result was given the earlier ones of the next.
+pub(crate) fn end_night(cases: &mut Vec<Case>) {
+    cases.retain_mut(|it| {
+        let may_learn_more = it.tries.recent_runs > 0 && it.tries.hits > 0 && !it.is_probably_fixed();
+        (it.reported_as, it.tries) = (Some(it.name()), it.all_tries());
+        it.absent_for = if it.recent > 0 { 0 } else { it.absent_for + 1 };
+        it.recent = 0;
+        it.followed.iter_mut().for_each(|it| it.recent = 0);
+        it.absent_for < REMEMBERED_NIGHTS || may_learn_more
+    });
+}
