@@ -244,8 +244,8 @@ jobs:
           seeds=100000000
           for nodes in 3 4 5; do
             search=("$PROTOCOL" --nodes "$nodes" --first "$((GITHUB_RUN_NUMBER * seeds))" --seeds "$seeds")
-            target/release/partita simulate "${search[@]}" --time-limit 5m --until-found --quiet --guided
-            target/release/partita simulate "${search[@]}" --time-limit 5m --until-found --quiet
+            target/release/partita simulate "${search[@]}" --time-budget 5m --until-found --quiet --guided
+            target/release/partita simulate "${search[@]}" --time-budget 5m --until-found --quiet
           done
 
   # Every test and lint, also those that need other machines, Docker, Kubernetes, or other people's histories.

@@ -59,14 +59,14 @@
 //! | to | use |
 //! |---|---|
 //! | assert in a test | [`assert_linearizable!`] |
-//! | get a verdict with explanations | [`check`]; [`judge`] returns the verdict first. The results are in [`verdict`] |
-//! | get the data for tables and charts | [`check_with_findings`], [`findings`] |
+//! | get a verdict with explanations | [`check`]; a [`Check`] returns the verdict first. The results are in [`verdict`] |
+//! | get the data for tables and charts | [`Check::run`], [`findings`] |
 //! | check a history while it is recorded | [`online`] |
 //! | check a history that another tool wrote | [`interpret`](mod@interpret) |
 //! | check a weaker level than linearizability | [`Model::at`] |
 //! | check transactions | the models `list-append` and `rw-register`; [`Options::consistency`], [`Isolation`] |
 //! | tell late from lost | the models `eventual-set`, `eventual-counter`, ...; [`eventual`] has their figures |
-//! | check logs in Kafka's style | the model `kafka-log`; [`kafka_log`] has the figures |
+//! | check logs in Kafka's style | the model `kafka-log` |
 //! | check revisions and watches, as in etcd | the models `revisions` and `watch`; [`revisions`] describes each watch |
 //! | check all calls of a storage engine | the model `ordered-map`, or for weaker promises `acknowledged-ordered-map` and `prefix-ordered-map` |
 //! | re-check the proof of a pass | [`verify`], which shares no code with the search |
@@ -104,7 +104,6 @@ mod brute_force;
 mod checking;
 mod collector;
 mod contradiction;
-mod deprecated;
 mod engine;
 pub mod eventual;
 mod explain;
@@ -117,7 +116,7 @@ pub mod interpret;
 mod interruption;
 mod invariants;
 mod isolation;
-pub mod kafka_log;
+mod kafka_log;
 mod lints;
 mod minimise;
 mod models;
@@ -149,14 +148,12 @@ pub use partita_transactions as transactions;
 
 #[doc(hidden)]
 pub use checking::external::{ExternalModel, check_external};
-pub use checking::with_findings::{Check, JudgedCheck, check_with_findings, findings_of_old_run};
-pub use checking::{Judged, check, check_with, check_with_witness, judge, lint, verify};
-#[expect(deprecated, reason = "released names stay")]
-pub use deprecated::{Before, Rung, Told};
+pub use checking::with_findings::{Check, Judged, findings_of_old_run};
+pub use checking::{check, check_with, check_with_witness, lint, verify};
 pub use history_checker::{CheckContext, CheckResult, HistoryChecker};
 pub use input_error::InputError;
 pub use isolation::strong_session_causal::STRONG_SESSION_CAUSAL;
-pub use lints::{Finding, FindingKind};
+pub use lints::{Finding, FindingKind, lints_in_short};
 pub use registry::levels::ObjectLevel;
 pub use severity::{Consistency, Extent, Holds, Level, Severity, StaleReads};
 pub use specification::{Engine, FailMeaning, InitialState, Model, NilReads, Options};
@@ -172,31 +169,9 @@ pub mod model {
     //!
     //! A [`Model`] makes a [`Specification`] for given [`Options`]. [`ALL`] lists the built-in ones.
 
-    #[expect(deprecated, reason = "released names stay")]
-    pub use crate::deprecated::{Before, Class, Ran};
     pub use crate::registry::{ALL, add, add_checkers, all, unlisted};
     pub use crate::specification::{
         Access, ClassifiedOp, Engine, Facts, FailMeaning, Function, InitialState, Items, Model, NilReads,
         OpClass, Options, Specification, Typed,
     };
-}
-
-pub mod linearizability {
-    //! Linearizability: is there an order of all operations that real time allows and the model accepts?
-    //!
-    //! Each key is checked separately (P-compositionality: Horn and Kroening, FORTE 2015), by a near-linear monitor where one
-    //! applies, and otherwise by a search (after Lowe, Testing for linearizability, 2017). A violation is then minimised,
-    //! confirmed by a brute-force search that shares no code with the others, and explained.
-
-    pub use crate::checking::{Judged, check, check_with_witness, judge};
-}
-
-pub mod linter {
-    //! Findings about the *test*: traces of clients that record wrongly, and of tests too weak to find anything.
-    //!
-    //! A checker believes the history: `fail` did not happen, a process does one thing at a time, a later event came later.
-    //! [`lint`] looks for signs that this is not so. It never changes a verdict.
-
-    pub use crate::checking::lint;
-    pub use crate::lints::{Finding, FindingKind, in_short};
 }

@@ -104,8 +104,6 @@ pub mod workload {
 /// What a [`Model`] of your own is made of: the sequential specification of an object.
 pub mod model {
     pub use partita_checker::Model;
-    #[expect(deprecated, reason = "released names stay")]
-    pub use partita_checker::model::Class;
     pub use partita_checker::model::{OpClass, Specification};
     pub use partita_history::{Operation, Outcome, Value};
 }

@@ -8,8 +8,7 @@
 //! - [`hosts`], [`containers`], [`image`]: nodes on other machines, in running containers, and from an image.
 //! - [`clean`] and [`mark`]: find and remove what a killed run left behind.
 //!
-//! A module imports only from the rows below its own. The exception is `deprecated`, whose aliases are re-exported at their
-//! old paths.
+//! A module imports only from the rows below its own.
 //!
 //! | modules | job |
 //! |---|---|
@@ -37,10 +36,10 @@
 //! ```no_run
 //! # use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
 //! # use partita_nemesis::{Cluster, CommandSpec, PortRole, fault, sandbox, schedule};
-//! # use partita_nemesis::fault::{BoxFuture, Context, Observer};
+//! # use partita_nemesis::fault::{BoxFuture, Context, ClusterObserver};
 //! use partita_generator::faults::{self, FaultKind};
 //! # struct Roles;
-//! # impl Observer for Roles {
+//! # impl ClusterObserver for Roles {
 //! #     fn roles(&self) -> BoxFuture<'_, BTreeMap<String, String>> { Box::pin(async { BTreeMap::new() }) }
 //! #     fn answers<'a>(&'a self, _: &'a str) -> BoxFuture<'a, bool> { Box::pin(async { true }) }
 //! #     fn look(&self) -> BoxFuture<'_, Vec<Option<fault::Status>>> { Box::pin(async { Vec::new() }) }
@@ -69,7 +68,7 @@
 //!     let planned = faults::draw(1, &kinds, 30_000, &fault::hits_leader);
 //!     let start = std::time::Instant::now();
 //!     let nemesis = schedule::Nemesis {
-//!         context: Context { cluster: Arc::clone(&cluster), observer, administrator: None },
+//!         context: Context { cluster: Arc::clone(&cluster), observer, operator: None },
 //!         sink: Arc::new(|name, value| println!("{name}: {value:?}")),
 //!         clock: Arc::new(move || u64::try_from(start.elapsed().as_nanos()).unwrap_or(u64::MAX)),
 //!     };
@@ -100,7 +99,6 @@ mod cluster;
 pub mod containers;
 #[doc(hidden)]
 pub mod crash_points;
-mod deprecated;
 pub mod disk;
 #[doc(hidden)]
 pub mod event;
@@ -129,6 +127,5 @@ pub use cluster::diagnostics;
 pub use cluster::{Cluster, ClusterError, check_names};
 #[doc(hidden)]
 pub use cluster::{NodeChange, hits, virtual_servers};
-pub use deprecated::lab;
 pub use network::{Endpoint, Interference, Jitter, Link, PortRole, Share};
 pub use node::{CommandSpec, Exit, ProcessState, UnexpectedExit};

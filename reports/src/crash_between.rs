@@ -34,7 +34,7 @@ pub fn crash_between<'a>(
             && fault.time <= read_ended
     }));
     let first = between.iter().min_by_key(|fault| {
-        let mut losses = history.disk_losses(fault).iter();
+        let mut losses = fault.value.disk_losses.iter();
         (
             !losses.any(|loss| counts(&loss.node) && !loss.is_empty()),
             began(fault),
@@ -101,8 +101,7 @@ mod tests {
         ];
         let mut history = history(&faults.map(|(f, at)| fault(f, at)));
         let lost = DiskLoss::new("n1", vec![LostChange::Creation { path: "log".into() }]);
-        let last = history.faults[5].clone();
-        history.set_disk_losses(&last, vec![lost]);
+        history.faults[5].value.disk_losses = vec![lost];
         assert_eq!(crash_between(&history, Some("n2"), 0, 99), None);
         let chosen = |write, read| {
             crash_between(&history, Some("n1"), write, read).map(|(it, count)| (it.value.id, count))

@@ -123,7 +123,7 @@ pub(crate) fn read(directory: &Path) -> Result<Run, LoadError> {
     if history.faults.is_empty()
         && let Some(faults) = read_history(&at(RunFile::Faults.name()), &mut notes)?
     {
-        history.take_faults_of(faults);
+        history.faults = faults.faults;
     }
     let (summary, judged) = match read_text(&at(RunFile::Verdict.name()))? {
         Some(text) => {

@@ -55,7 +55,7 @@ impl Deref for Report<'_> {
 }
 
 impl<'a> Report<'a> {
-    /// With findings that are at hand, as from `partita_checker::check_with_findings`.
+    /// With findings that are at hand, as from `partita_checker::Check::run`.
     pub fn new(run: &'a Run, findings: &'a [Findings]) -> Report<'a> {
         Report {
             run,

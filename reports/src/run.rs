@@ -399,6 +399,8 @@ mod tests {
                 links: Vec::new(),
                 effect: None,
                 evidence: String::new(),
+                disk_losses: Vec::new(),
+                spans: Vec::new(),
             },
         };
         use FaultOutcome::{Skipped, Took, Uncertain};

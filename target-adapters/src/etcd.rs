@@ -28,7 +28,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use partita_history::object::{ACCOUNTS, MULTI_LIST, MULTI_REGISTER, MVCC, REGISTER};
-use partita_target::{ClusterOptions, EventLogs, MemberFacts, ProcedureFacts, SnapshotEvidence, Url};
+use partita_target::{EventLogs, MemberFacts, ProcedureFacts, SnapshotEvidence, Url};
 use serde::Deserialize;
 
 use tokio::time::Instant;
@@ -156,17 +156,7 @@ impl Target for Etcd {
         takes_padded_values: true,
     }
 
-    fn for_cluster(&self) -> Option<Arc<dyn Target>> {
-        self.is_leased.then(|| -> Arc<dyn Target> {
-            Arc::new(Etcd {
-                lease: Some(Arc::default()),
-                side_load: None,
-                ..*self
-            })
-        })
-    }
-
-    fn for_cluster_with(&self, options: &ClusterOptions) -> Option<Arc<dyn Target>> {
+    fn for_cluster(&self, options: &Options) -> Option<Arc<dyn Target>> {
         Some(Arc::new(Etcd {
             lease: self.is_leased.then(Arc::default),
             side_load: Some(Arc::new(SideLoad::new(self.setup, options.object))),

@@ -12,7 +12,6 @@ mod bank_over_registers;
 mod client_skeleton;
 mod constant_methods_macro;
 mod definition;
-mod deprecated;
 mod drop_root;
 mod error_table;
 mod etcd;
@@ -42,20 +41,18 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use partita_target::{
     Administrator, BoxFuture, Capability, Change, Changed, Checksum, Client, ClientError, ClientOptions,
-    ClusterOptions, ClusterTarget, CommandFault, Compatibility, Completion, DEFAULT_LIMIT, DEFAULT_NODES,
-    Downgrade, FaultCommands, LatencyDistribution, MESSAGES, Maintenance, MessageCounts, MessageNetwork,
-    MessageStats, Node, Observer, Options, ProcessEnv, Program, Reads, RecordedMessage, Relay, Remark,
-    Request, Role, RunDefaults, Start, Status, Target, TargetFacts, TwinStatus,
+    ClusterTarget, CommandFault, Compatibility, Completion, DEFAULT_LIMIT, DEFAULT_NODES, Downgrade,
+    FaultCommands, LatencyDistribution, MESSAGES, Maintenance, MessageCounts, MessageNetwork, MessageStats,
+    Node, Observer, Options, ProcessEnv, Program, Reads, RecordedMessage, Relay, Remark, Request, Role,
+    RunDefaults, Start, Status, Target, TargetFacts, TwinStatus,
 };
 
 #[doc(hidden)]
 pub use partita_target::{CLIENT_NAMES, Contents, Replica, ReplicaItem};
 
 pub use definition::shipped::{SHIPPED, Shipped};
-pub use deprecated::*;
 #[doc(hidden)]
 pub use drop_root::{AS_USER, run_as_user};
-pub use etcd::join_cluster::Joining as EtcdJoining;
 #[doc(hidden)]
 pub use maelstrom::NAME as MAELSTROM;
 pub use maelstrom::is_reserved_name;

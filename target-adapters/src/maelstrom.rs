@@ -40,8 +40,8 @@ use self::translations::KeyNumbers;
 use self::workloads::ClientBuilder;
 use crate::constant_methods_macro::facts;
 use crate::{
-    Client, ClientError, ClientOptions, ClusterOptions, MessageNetwork, Node, Observer, Options, ProcessEnv,
-    Program, Relay, Remark, RunDefaults, Start, Target, executable,
+    Client, ClientError, ClientOptions, MessageNetwork, Node, Observer, Options, ProcessEnv, Program, Relay,
+    Remark, RunDefaults, Start, Target, executable,
 };
 
 /// A node of the user's own.
@@ -49,7 +49,7 @@ pub(crate) struct Maelstrom {
     /// None in the instance that all clusters share.
     remarks: Option<Arc<Diagnostics>>,
     /// Likewise.
-    options: Option<ClusterOptions>,
+    options: Option<Options>,
     keys: Option<KeyNumbers>,
     relay: OnceLock<Arc<MaelstromRelay>>,
     /// What started the first node.
@@ -122,11 +122,7 @@ impl Target for Maelstrom {
         defaults
     }
 
-    fn for_cluster(&self) -> Option<Arc<dyn Target>> {
-        self.for_cluster_with(&ClusterOptions::default())
-    }
-
-    fn for_cluster_with(&self, options: &ClusterOptions) -> Option<Arc<dyn Target>> {
+    fn for_cluster(&self, options: &Options) -> Option<Arc<dyn Target>> {
         let (remarks, options) = (Some(Arc::default()), Some(options.clone()));
         Some(Arc::new(Maelstrom {
             remarks,

@@ -33,8 +33,8 @@ use crate::client_skeleton::{Driver, within};
 use crate::constant_methods_macro::facts;
 use crate::server_launcher_common::invalid;
 use crate::{
-    BoxFuture, Capability, Client, ClientError, ClientOptions, ClusterOptions, Node, Observer, Options,
-    Program, Start, Target, executable, sql_session,
+    BoxFuture, Capability, Client, ClientError, ClientOptions, Node, Observer, Options, Program, Start,
+    Target, executable, sql_session,
 };
 
 /// MariaDB.
@@ -147,7 +147,7 @@ impl Target for MariaDb {
         administers: if self.is_cluster { &[Capability::EmptyDisks] } else { &[] },
     }
 
-    fn for_cluster_with(&self, options: &ClusterOptions) -> Option<Arc<dyn Target>> {
+    fn for_cluster(&self, options: &Options) -> Option<Arc<dyn Target>> {
         let attached = self.attached.as_ref().map(|_| options.hosts.clone());
         Some(Arc::new(MariaDb {
             attached,

@@ -49,8 +49,8 @@ use status_observer::NatsObserver;
 use crate::client_skeleton::Driver;
 use crate::constant_methods_macro::facts;
 use crate::{
-    Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, ClusterOptions, Node, Observer,
-    Options, Program, Remark, RunDefaults, Start, Target, executable, http,
+    Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, Node, Observer, Options,
+    Program, Remark, RunDefaults, Start, Target, executable, http,
 };
 
 /// NATS JetStream. It has no downgrades: an older server can't read the files of a newer one.
@@ -123,11 +123,7 @@ impl Target for Nats {
         }
     }
 
-    fn for_cluster(&self) -> Option<Arc<dyn Target>> {
-        Some(self.instance(None))
-    }
-
-    fn for_cluster_with(&self, options: &ClusterOptions) -> Option<Arc<dyn Target>> {
+    fn for_cluster(&self, options: &Options) -> Option<Arc<dyn Target>> {
         Some(self.instance(Some(options.directory.join("shared"))))
     }
 

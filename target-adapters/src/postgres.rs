@@ -31,8 +31,8 @@ use status_observer::PostgresObserver;
 use crate::client_skeleton::Driver;
 use crate::constant_methods_macro::facts;
 use crate::{
-    BoxFuture, Client, ClientError, ClientOptions, ClusterOptions, Compatibility, Node, Observer, Options,
-    ProcessEnv, Program, Start, Target, sql_session,
+    BoxFuture, Client, ClientError, ClientOptions, Compatibility, Node, Observer, Options, ProcessEnv,
+    Program, Start, Target, sql_session,
 };
 
 /// PostgreSQL.
@@ -105,7 +105,7 @@ impl Target for Postgres {
         can_be_attached: self.patroni.is_none(),
     }
 
-    fn for_cluster_with(&self, options: &ClusterOptions) -> Option<Arc<dyn Target>> {
+    fn for_cluster(&self, options: &Options) -> Option<Arc<dyn Target>> {
         let hosts = options.hosts.clone();
         Some(Arc::new(Postgres {
             hosts,

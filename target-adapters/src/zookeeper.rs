@@ -17,7 +17,7 @@ use std::time::Duration;
 use client::ZooKeeperClient;
 use members::{Reconfigurer, ServerIds};
 use partita_history::object::REGISTER;
-use partita_target::{ClusterOptions, EventLogs, MemberFacts, SnapshotEvidence};
+use partita_target::{EventLogs, MemberFacts, SnapshotEvidence};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use crate::client_skeleton::{Driver, within};
@@ -68,7 +68,7 @@ impl Target for ZooKeeper {
         },
     }
 
-    fn for_cluster_with(&self, options: &ClusterOptions) -> Option<Arc<dyn Target>> {
+    fn for_cluster(&self, options: &Options) -> Option<Arc<dyn Target>> {
         Some(Arc::new(ZooKeeper {
             ids: options.changes_members.then(Arc::default),
         }))

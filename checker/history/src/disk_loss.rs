@@ -1,7 +1,4 @@
 //! What a node's disk lost at a power cut, by name, and how that is worded.
-//!
-//! In a file it is the member `disk_losses` of a fault's `value`. In memory it lies beside the `FaultEvent`, which users can
-//! build and which therefore gets no new field: see `History::disk_losses`.
 
 use std::fmt;
 
@@ -195,15 +192,11 @@ mod tests {
         let old =
             r#"{"process":"nemesis","type":"fault","f":"power-cut","value":{"id":3,"phase":"injected"}}"#;
         let old = jsonl::read(old.as_bytes(), false).unwrap();
-        let (injected, mut healed) = (old.faults[0].clone(), old.faults[0].clone());
-        assert_eq!(old.disk_losses(&injected), []);
-        (healed.index, healed.value.phase) = (1, crate::FaultPhase::Healed);
-        let (losses, mut file) = ([DiskLoss::new("n1", vec![data(136, 136, 0)])], Vec::new());
-        jsonl::write_fault(&mut file, &injected, &losses).unwrap();
-        jsonl::write_fault(&mut file, &healed, &[]).unwrap();
-        let new = jsonl::read(&file[..], false).unwrap();
-        assert_eq!(new.faults, [injected, healed]);
-        assert_eq!(new.disk_losses(&new.faults[0]), losses);
-        assert_eq!(new.disk_losses(&new.faults[1]), []);
+        let mut injected = old.faults[0].clone();
+        assert_eq!(injected.value.disk_losses, []);
+        injected.value.disk_losses = vec![DiskLoss::new("n1", vec![data(136, 136, 0)])];
+        let mut file = Vec::new();
+        jsonl::write(&mut file, &crate::Event::Fault(injected.clone())).unwrap();
+        assert_eq!(jsonl::read(&file[..], false).unwrap().faults, [injected]);
     }
 }

@@ -6,6 +6,8 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::Value;
+use crate::disk_loss::DiskLoss;
+use crate::fault_span::FaultSpan;
 
 /// One line of a history.
 #[derive(Clone, Debug, PartialEq)]
@@ -149,6 +151,13 @@ pub struct FaultValue {
     /// What the probe saw, as text.
     #[serde(default)]
     pub evidence: String,
+    /// What the disks lost in this phase: an entry for each node that lost its power, even if it lost no data. The phase `healed`
+    /// has the losses of crashes during the restart.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub disk_losses: Vec<DiskLoss>,
+    /// For faults on links: the spans that ended in this phase. [`History::fault_spans`](crate::History::fault_spans) joins them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub spans: Vec<FaultSpan>,
 }
 
 /// What an injected fault did to the cluster. The fault reports this itself, so readers need no list of faults.

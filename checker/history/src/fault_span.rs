@@ -5,14 +5,13 @@
 //! asks for the second.
 //!
 //! For links the events are too coarse. An injection may make two cuts in turn, and a healing may wait for seconds before it opens
-//! a link. So faults on links also record their [`FaultSpan`]s, which lie beside their events as disk losses do.
+//! a link. So faults on links also record their [`FaultSpan`]s in their events.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
-use crate::disk_loss::DiskLoss;
 use crate::{DirectedLink, FaultEvent, FaultOutcome, FaultPhase};
 
 /// One fault, from its injection to its healing.
@@ -83,16 +82,6 @@ pub struct FaultSpan {
     pub imposed: Between,
     /// None if it never was.
     pub lifted: Option<Between>,
-}
-
-/// The members of a fault's `value` that `FaultValue` lacks.
-#[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct FaultDetails {
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub disk_losses: Vec<DiskLoss>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub spans: Vec<FaultSpan>,
 }
 
 /// All spans of one fault, in their order.

@@ -1,6 +1,5 @@
 //! Events paired into operations.
 
-mod disk_losses;
 mod fault_spans;
 pub(crate) mod final_marks;
 mod from_calls;
@@ -163,9 +162,6 @@ pub struct History {
     /// The function of each event of another tool's nemesis, after its position as it was read.
     #[doc(hidden)]
     pub nemesis: Vec<(u32, String)>,
-    /// By the number and the phase of a fault.
-    pub(crate) losses: BTreeMap<(u64, crate::FaultPhase), Vec<crate::disk_loss::DiskLoss>>,
-    pub(crate) spans: BTreeMap<(u64, crate::FaultPhase), Vec<crate::fault_span::FaultSpan>>,
     pub(crate) dialect: Dialect,
     events: u32,
     /// The time of the last event of a client, and whether one was ever less than that before it.

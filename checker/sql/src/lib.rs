@@ -14,8 +14,6 @@ mod story;
 mod tests;
 
 pub use anomaly::Anomaly;
-/// Its released name.
-pub use record::TestCase as Life;
 pub use record::{
     Answer, Exception, Kind, Level, Outcome, Reason, Record, Replay, Row, SESSIONS, State, Step, TestCase,
     When, with_tables,

@@ -12,6 +12,7 @@ use partita_history::{History, Outcome, Value};
 
 use self::by_key::ByKey;
 use self::sequential_check::Sequential;
+use self::with_findings::Check;
 use crate::findings::Findings;
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
 use crate::input_error::InputError;
@@ -21,28 +22,8 @@ use crate::verdict::{Analysis, KeyResult, Verdict};
 use crate::witness::{self, Witness, WitnessError};
 use crate::{registry, unreadable_results};
 
-/// A history that was judged, and not yet explained.
-///
-/// ```
-/// use partita_checker::{Model, Options, Verdict, judge};
-/// use partita_checker::history::jsonl;
-///
-/// let history = jsonl::read(
-///     br#"{"process":1,"type":"invoke","f":"read"}
-/// {"process":1,"type":"ok","f":"read","value":7}
-/// "#.as_slice(),
-///     false,
-/// )?;
-/// let register = Model::by_name("register").expect("it is in the registry");
-/// let judged = judge(&history, register, &Options::default(), &|| false)?;
-/// assert_eq!(judged.analysis().verdict, Verdict::Invalid); // at once
-/// let (analysis, _) = judged.explain(&|| false); // may take a second
-/// assert_eq!(analysis.anomalies[0].name, "read from nowhere");
-/// # Ok::<(), Box<dyn std::error::Error>>(())
-/// ```
-pub struct Judged<'h>(Kind<'h>);
-
-enum Kind<'h> {
+/// A verdict, with what it takes to explain it.
+enum Decision<'h> {
     ByKey(Box<ByKey<'h>>),
     /// Checked as a whole, or with unreadable results: the explanation is already there.
     Explained(Box<Explained>),
@@ -53,22 +34,6 @@ struct Explained {
     verdict: Analysis,
     analysis: Analysis,
     witnesses: Vec<Witness>,
-}
-
-/// Decides whether a history is linearizable, and which keys are not. `stop` is polled for a time limit or a cancelled run;
-/// once it returns true, all that is undecided is [`Verdict::Unknown`].
-///
-/// # Errors
-/// When an operation makes no sense to the model, or the results of a function [never did](InputError::is_not_understood).
-pub fn judge<'h>(
-    history: &'h History,
-    model: &Model,
-    options: &Options,
-    stop: &(dyn Fn() -> bool + Sync),
-) -> Result<Judged<'h>, InputError> {
-    with_checker(model, options, |checker| {
-        judge_by(history, model, checker, &CheckContext::new(options, stop)).map(|(judged, _)| judged)
-    })
 }
 
 /// Calls `work` with the model's check of whole histories; with none if it is checked key by key.
@@ -111,7 +76,7 @@ fn judge_by<'h>(
     model: &Model,
     checker: Option<&dyn HistoryChecker>,
     context: &CheckContext<'_>,
-) -> Result<(Judged<'h>, Findings), InputError> {
+) -> Result<(Decision<'h>, Findings), InputError> {
     let CheckContext { options, stop, .. } = *context;
     // Most histories have no unreadable answer, and are gone through only once.
     let refusal = match unreadable_results::has_undecoded(history) {
@@ -148,10 +113,10 @@ fn judge_understood<'h>(
     model: &Model,
     checker: Option<&dyn HistoryChecker>,
     context: &CheckContext<'_>,
-) -> Result<(Judged<'h>, Findings), InputError> {
+) -> Result<(Decision<'h>, Findings), InputError> {
     let Some(checker) = checker else {
         let judged = by_key::judge(history, model, context.options, context.stop)?;
-        return Ok((Judged(Kind::ByKey(Box::new(judged))), Findings::default()));
+        return Ok((Decision::ByKey(Box::new(judged)), Findings::default()));
     };
     let mut found = match checker.check(history, context) {
         Err(error) if error.is_interrupted() => CheckResult::new(Verdict::Unknown, error.to_string()),
@@ -199,7 +164,7 @@ fn judge_understood<'h>(
     Ok((explained(analysis, witness.into_iter().collect()), found.findings))
 }
 
-fn explained(analysis: Analysis, witnesses: Vec<Witness>) -> Judged<'static> {
+fn explained(analysis: Analysis, witnesses: Vec<Witness>) -> Decision<'static> {
     let mut verdict = Analysis {
         anomalies: Vec::new(),
         ..analysis.clone()
@@ -209,29 +174,25 @@ fn explained(analysis: Analysis, witnesses: Vec<Witness>) -> Judged<'static> {
         .iter_mut()
         .flat_map(|isolation| &mut isolation.levels);
     levels.for_each(|level| level.broken_by = None);
-    Judged(Kind::Explained(Box::new(Explained {
+    Decision::Explained(Box::new(Explained {
         verdict,
         analysis,
         witnesses,
-    })))
+    }))
 }
 
-impl Judged<'_> {
-    /// The result without anomalies. Its reason names them only after [`Judged::explain`].
-    pub fn analysis(&self) -> &Analysis {
-        match &self.0 {
-            Kind::ByKey(judged) => judged.analysis(),
-            Kind::Explained(explained) => &explained.verdict,
+impl Decision<'_> {
+    fn analysis(&self) -> &Analysis {
+        match self {
+            Decision::ByKey(judged) => judged.analysis(),
+            Decision::Explained(explained) => &explained.verdict,
         }
     }
 
-    /// Explains the violations, and returns the linearization of each valid key, like [`check_with_witness`]. This has its
-    /// own budget in steps: about a second per violation, or a fraction of that if `stop` is already true. If `stop` turns
-    /// true later, the remaining explanations are shorter.
-    pub fn explain(self, stop: &(dyn Fn() -> bool + Sync)) -> (Analysis, Vec<Witness>) {
-        match self.0 {
-            Kind::ByKey(judged) => judged.explain(stop),
-            Kind::Explained(explained) => (explained.analysis, explained.witnesses),
+    fn explain(self, stop: &(dyn Fn() -> bool + Sync)) -> (Analysis, Vec<Witness>) {
+        match self {
+            Decision::ByKey(judged) => judged.explain(stop),
+            Decision::Explained(explained) => (explained.analysis, explained.witnesses),
         }
     }
 }
@@ -239,7 +200,7 @@ impl Judged<'_> {
 /// Checks a history against a model, and explains its violations. `stop` is polled for a time limit or a cancelled run;
 /// once it returns true, all that is undecided is [`Verdict::Unknown`].
 ///
-/// To get the verdict before the explanations, call [`judge`] instead.
+/// A [`Check`] can do more, such as giving the verdict before the explanations.
 ///
 /// # Errors
 /// When an operation makes no sense to the model.
@@ -263,7 +224,10 @@ pub fn check_with_witness(
     options: &Options,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Result<(Analysis, Vec<Witness>), InputError> {
-    judge(history, model, options, stop).map(|judged| judged.explain(stop))
+    let check = Check::new(history, model, options).without_findings();
+    check
+        .run(stop)
+        .map(|(analysis, witnesses, _)| (analysis, witnesses))
 }
 
 /// Checks that `witnesses` prove `history` linearizable: one for each key, each complete, in real-time order,

@@ -2,7 +2,7 @@
 
 use partita_history::{History, Value};
 
-use super::{Judged, Kind, judge_by, lost_at_the_leader, with_checker};
+use super::{Decision, judge_by, lost_at_the_leader, with_checker};
 use crate::eventual;
 use crate::explain::item_fates;
 use crate::findings::{AnomalyCount, Findings};
@@ -12,28 +12,29 @@ use crate::specification::{FailMeaning, InitialState, Model, NilReads, Options};
 use crate::verdict::{Analysis, Verdict};
 use crate::witness::Witness;
 
-/// Like [`check`](crate::check), and also returns the data for tables and charts.
+/// One check of one history. [`check`](crate::check) is the short form.
 ///
-/// # Errors
-/// When an operation makes no sense to the model.
-pub fn check_with_findings(
-    history: &History,
-    model: &Model,
-    options: &Options,
-    stop: &(dyn Fn() -> bool + Sync),
-) -> Result<(Analysis, Findings), InputError> {
-    let (analysis, _, findings) = Check::new(history, model, options).judge(stop)?.explain(stop);
-    Ok((analysis, findings))
-}
-
-/// One check of one history, with all that the harness can ask of it.
-#[doc(hidden)]
+/// ```
+/// use partita_checker::history::{Call, History};
+/// use partita_checker::{Check, Model, Options, Verdict};
+///
+/// let history = History::from_calls([Call::new(1, 0..10, "read", ()).returned(7)])?;
+/// let (register, options) = (Model::try_from("register")?, Options::default());
+/// let judged = Check::new(&history, &register, &options).judge(&|| false)?;
+/// assert_eq!(judged.analysis().verdict, Verdict::Invalid); // at once
+/// let (analysis, _witnesses, _findings) = judged.explain(&|| false); // may take a second
+/// assert_eq!(analysis.anomalies[0].name, "read from nowhere");
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 #[derive(Clone, Copy)]
 pub struct Check<'a> {
+    /// What is checked.
     pub history: &'a History,
+    /// What it is checked against.
     pub model: &'a Model,
+    /// The options of the model and of the search.
     pub options: &'a Options,
-    /// If not, the findings are empty, and cost nothing.
+    /// Whether to collect the data for tables and charts. If not, the findings are empty, and cost nothing.
     pub wants_findings: bool,
     /// Whether to say of a history that is not linearizable if anything was lost for good.
     pub wants_permanent_loss: bool,
@@ -41,16 +42,16 @@ pub struct Check<'a> {
     pub unsettled: Option<&'a str>,
 }
 
-/// A [`Check`] that has its verdict.
-#[doc(hidden)]
-pub struct JudgedCheck<'a> {
+/// A [`Check`] that has its verdict, and no explanation yet.
+pub struct Judged<'a> {
     check: Check<'a>,
-    judged: Judged<'a>,
-    /// All but those that come with the explanation.
+    decision: Decision<'a>,
+    /// The findings, but for those that come with the explanation.
     pub findings: Findings,
 }
 
 impl<'a> Check<'a> {
+    /// A check that collects findings.
     pub fn new(history: &'a History, model: &'a Model, options: &'a Options) -> Check<'a> {
         Check {
             history,
@@ -62,20 +63,44 @@ impl<'a> Check<'a> {
         }
     }
 
-    /// As [`judge`](crate::judge).
-    pub fn judge(self, stop: &(dyn Fn() -> bool + Sync)) -> Result<JudgedCheck<'a>, InputError> {
+    /// The same check, for a caller who needs no tables or charts.
+    #[must_use]
+    pub fn without_findings(self) -> Check<'a> {
+        Check {
+            wants_findings: false,
+            ..self
+        }
+    }
+
+    /// [Judges](Check::judge) the history, and [explains](Judged::explain) the verdict.
+    ///
+    /// # Errors
+    /// As [`Check::judge`].
+    pub fn run(
+        self,
+        stop: &(dyn Fn() -> bool + Sync),
+    ) -> Result<(Analysis, Vec<Witness>, Findings), InputError> {
+        Ok(self.judge(stop)?.explain(stop))
+    }
+
+    /// Finds the verdict of the history, and of each key. `stop` is polled for a time limit or a cancelled run; once it returns
+    /// true, all that is undecided is [`Verdict::Unknown`].
+    ///
+    /// # Errors
+    /// When an operation makes no sense to the model, or the results of a function [never did](InputError::is_not_understood).
+    pub fn judge(self, stop: &(dyn Fn() -> bool + Sync)) -> Result<Judged<'a>, InputError> {
         let context = CheckContext {
             options: self.options,
             stop,
             wants_findings: self.wants_findings,
             unsettled: self.unsettled,
         };
-        let (judged, findings) = with_checker(self.model, self.options, |checker| {
+        let (decision, findings) = with_checker(self.model, self.options, |checker| {
             judge_by(self.history, self.model, checker, &context)
         })?;
-        Ok(JudgedCheck {
+        Ok(Judged {
             check: self,
-            judged,
+            decision,
             findings,
         })
     }
@@ -100,30 +125,32 @@ impl<'a> Check<'a> {
     }
 }
 
-impl JudgedCheck<'_> {
-    /// As [`Judged::analysis`].
+impl Judged<'_> {
+    /// The result without anomalies. Its reason names them only after [`Judged::explain`].
     pub fn analysis(&self) -> &Analysis {
-        self.judged.analysis()
+        self.decision.analysis()
     }
 
-    /// As [`Judged::explain`].
+    /// Explains the violations, and returns the linearization of each valid key, like [`check_with_witness`](crate::check_with_witness).
+    /// This has its own budget in steps: about a second per violation, or a fraction of that if `stop` is already true. If `stop`
+    /// turns true later, the remaining explanations are shorter.
     pub fn explain(self, stop: &(dyn Fn() -> bool + Sync)) -> (Analysis, Vec<Witness>, Findings) {
-        let JudgedCheck {
+        let Judged {
             check,
-            judged,
+            decision,
             mut findings,
         } = self;
         // Before the explanation, which may use up the time.
         let linearizable = check.model.sequential_of().unwrap_or(check.model);
         let context = CheckContext::new(check.options, stop);
-        let losses = || eventual::Losses::of(judged.analysis(), linearizable.name, check.history, &context);
+        let losses = || eventual::Losses::of(decision.analysis(), linearizable.name, check.history, &context);
         let losses = check.wants_permanent_loss.then(losses).flatten();
-        if let Kind::ByKey(by_key) = &judged.0
+        if let Decision::ByKey(by_key) = &decision
             && check.wants_findings
         {
             findings.wrong_answers = by_key.wrong_answers(stop);
         }
-        let (mut analysis, witnesses) = judged.explain(stop);
+        let (mut analysis, witnesses) = decision.explain(stop);
         if let Some(losses) = losses {
             lost_at_the_leader::rename(&mut analysis, check.history);
             findings.permanent_loss = losses.add_to(&mut analysis, check.history);

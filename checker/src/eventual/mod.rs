@@ -41,7 +41,7 @@ mod words;
 
 pub use self::counter::{Counter, CounterResult, counter};
 pub(crate) use self::permanent_loss_check::Losses;
-pub use self::permanent_loss_check::{add_loss, doubt_loss, loss_sentence};
+pub use self::permanent_loss_check::loss_sentence;
 pub use self::queue::{QueueResult, queue};
 pub use self::set_findings::set;
 pub use self::set_result::{Arrival, Element, Fate, SetResult};

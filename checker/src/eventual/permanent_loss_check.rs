@@ -1,13 +1,12 @@
-//! Says whether anything was lost for good: in a history that is not linearizable, and in one that ended too soon.
+//! Says whether anything was lost for good in a history that is not linearizable.
 
 use partita_history::{History, Outcome};
 use rustc_hash::FxHashSet;
 
-use super::checkers::{EventualChecker, named, weakening};
+use super::checkers::{EventualChecker, weakening};
 use super::evidence::Evidence;
 use super::models::{COUNTER, QUEUE, REGISTER};
 use crate::history_checker::CheckContext;
-use crate::specification::Options;
 use crate::verdict::{Analysis, Anomaly, Verdict};
 
 /// How the sentences begin.
@@ -19,17 +18,6 @@ const NO_MORE: &str = "The final reads show no further loss";
 const NOT_KNOWN: &str = "No final read shows whether anything was lost for good";
 
 const OVERWRITTEN: &str = "but they can't show that of a write which was overwritten later";
-
-/// Adds a sentence to the reason of an invalid result: whether the final reads show a loss. If they do, a loss becomes the first
-/// anomaly. Does nothing for a model without the level eventual, or if the sentence is there already.
-pub fn add_loss(analysis: &mut Analysis, history: &History, options: &Options) {
-    if loss_sentence(analysis).is_none() {
-        let model = analysis.model.trim_start_matches("sequential-").to_owned();
-        if let Some(losses) = Losses::of(analysis, &model, history, &CheckContext::new(options, &|| false)) {
-            losses.add_to(analysis, history);
-        }
-    }
-}
 
 /// What the final reads of a history show that is not linearizable.
 pub(crate) struct Losses<'h> {
@@ -50,7 +38,7 @@ impl<'h> Losses<'h> {
         evidence.is_whole.then_some(Losses { checker, evidence })
     }
 
-    /// As [`add_loss`]. Returns the sentence.
+    /// Adds a sentence to the reason, and returns it: whether the final reads show a loss. If they do, a loss becomes the first anomaly.
     pub(crate) fn add_to(self, analysis: &mut Analysis, history: &History) -> Option<String> {
         let Losses { checker, evidence } = self;
         // Every stale read of a register returns an overwritten value. So it must be clear that the test meant a read as final.
@@ -125,25 +113,7 @@ fn changes_an_element_twice(history: &History) -> bool {
         .any(|it| it.f == "remove" || matches!(it.f, "add" | "append") && !changed.insert((it.key, it.input)))
 }
 
-/// For a test that knows that its system had not settled in the end; `why` says so, as a clause. Makes an invalid result of an
-/// eventual model *not exercised*, if waiting longer could have mended all that was found.
-pub fn doubt_loss(analysis: &mut Analysis, history: &History, options: &Options, why: &str) {
-    let checker = named(&analysis.model).filter(|_| analysis.verdict == Verdict::Invalid);
-    let evidence =
-        checker.and_then(|checker| (checker.find)(history, &CheckContext::new(options, &|| false)).ok());
-    let Some(reason) = evidence.and_then(|evidence| evidence.late_or_lost(why)) else {
-        return;
-    };
-    analysis.reason = reason;
-    analysis.verdict = Verdict::NotExercised;
-    analysis.anomalies.clear();
-    let keys = analysis.keys.iter_mut();
-    for key in keys.filter(|key| key.verdict == Verdict::Invalid) {
-        key.verdict = Verdict::NotExercised;
-    }
-}
-
-/// The sentence that [`add_loss`] added, for a result that has no findings, such as that of an old run. Otherwise it is
+/// The sentence about permanent loss, for a result that has no findings, such as that of an old run. Otherwise it is
 /// [`Findings::permanent_loss`](crate::findings::Findings::permanent_loss).
 pub fn loss_sentence(analysis: &Analysis) -> Option<&str> {
     let begins = [LOST, SEEMS_LOST, NOT_LOST, NONE_SHOWN, NO_MORE, NOT_KNOWN]

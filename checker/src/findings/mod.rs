@@ -1,7 +1,7 @@
 //! What a check found besides its verdict, as data. Reports, `results.edn` and thresholds only render it.
 //!
 //! A [`HistoryChecker`](crate::HistoryChecker) returns its findings in [`CheckResult::findings`](crate::CheckResult::findings),
-//! and [`check_with_findings`](crate::check_with_findings) hands them on. Their JSON form is that of `findings.json`.
+//! and a [`Check`](crate::Check) hands them on. Their JSON form is that of `findings.json`.
 
 mod item;
 mod series;

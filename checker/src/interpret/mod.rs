@@ -34,7 +34,6 @@ pub use self::model_choice::fitting;
 pub use self::model_mismatch::ModelMismatch;
 pub use self::not_found_results::zero_value;
 pub use self::valid_if_hints::{Alternative, alternatives};
-pub use crate::deprecated::Misfit;
 
 /// An assumption that [`interpret`] made.
 #[derive(Clone, Debug, PartialEq, Eq)]

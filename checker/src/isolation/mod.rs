@@ -75,7 +75,7 @@ impl HistoryChecker for IsolationChecker {
     }
 
     fn verify(&self, history: &History, options: &Options, order: &[OpId]) -> Result<(), WitnessError> {
-        transactions::verify_with(history, &self.options(options), order).map_err(WitnessError::Transactions)
+        transactions::verify(history, &self.options(options), order).map_err(WitnessError::Transactions)
     }
 }
 

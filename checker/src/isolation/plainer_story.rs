@@ -236,7 +236,7 @@ impl<'h> Keys<'h> {
                 && span.contains(&it.time)
         }));
         let has_lost = |fault: &&FaultEvent| {
-            let mut losses = self.history.disk_losses(fault).iter();
+            let mut losses = fault.value.disk_losses.iter();
             losses.any(|loss| is_its(&loss.node) && !loss.is_empty())
         };
         if faults.iter().any(has_lost) {

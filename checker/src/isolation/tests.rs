@@ -5,7 +5,7 @@ use partita_history::{Call, Event, EventType, History, OpEvent, Value};
 use crate::online::{Online, Standing};
 use crate::transactions::Level;
 use crate::{
-    Analysis, EdgeKind, InputError, Model, Options, Verdict, WitnessError, check, check_with_witness, judge,
+    Analysis, Check, EdgeKind, InputError, Model, Options, Verdict, WitnessError, check, check_with_witness,
     verify,
 };
 
@@ -98,7 +98,10 @@ fn a_pass_has_an_order_that_proves_it() {
 #[test]
 fn the_verdict_comes_before_the_explanation() {
     let history = stale_read();
-    let judged = judge(&history, list_append(), &Options::default(), &|| false).unwrap();
+    let options = Options::default();
+    let judged = Check::new(&history, list_append(), &options)
+        .judge(&|| false)
+        .unwrap();
     assert_eq!(judged.analysis().verdict, Verdict::Invalid);
     assert!(judged.analysis().anomalies.is_empty());
     assert_eq!(judged.explain(&|| true).0.anomalies.len(), 1);

@@ -4,21 +4,7 @@ use partita_transactions::AnomalyKind as OfTransactions;
 
 use super::claim::Claim;
 use crate::collector::{CheckedKind, Collector};
-use crate::verdict::{Anomaly, AnomalyKind};
-
-/// The anomalies of one kind.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Errors {
-    /// Jepsen's name for them, where it has one: `lost-write`, `poll-skip`, `G1c-realtime`, ...
-    pub name: &'static str,
-    /// How many there are.
-    pub count: usize,
-    /// Whether Kafka allows them, so that they leave the history valid.
-    pub is_allowed: bool,
-    /// The first few.
-    pub examples: Vec<Anomaly>,
-}
+use crate::verdict::AnomalyKind;
 
 /// In the order in which they are reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

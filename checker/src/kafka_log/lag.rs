@@ -8,16 +8,15 @@ use super::index::{Index, Key, Offset, by_key};
 
 /// How far a poll was behind on a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct Lag<'h> {
+pub(super) struct Lag<'h> {
     /// When the poll began, in nanoseconds.
-    pub time: u64,
+    pub(super) time: u64,
     /// Its client.
-    pub process: u64,
+    pub(super) process: u64,
     /// The key.
-    pub key: &'h Value,
+    pub(super) key: &'h Value,
     /// For how many nanoseconds an offset beyond all that the client has polled had been known by then.
-    pub lag: u64,
+    pub(super) lag: u64,
 }
 
 #[derive(Default)]

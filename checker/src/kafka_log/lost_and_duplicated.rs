@@ -9,24 +9,22 @@ use super::index::{Index, Placement, Rank, Record};
 
 /// A message that was acknowledged or polled.
 #[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Message<'h> {
+pub(super) struct Message<'h> {
     /// Its key.
-    pub key: &'h Value,
+    pub(super) key: &'h Value,
     /// The message itself.
-    pub value: &'h Value,
+    pub(super) value: &'h Value,
     /// The operation that sent it.
-    pub send: OpId,
+    pub(super) send: OpId,
     /// The first ok poll that returned it.
-    pub first_poll: Option<OpId>,
+    pub(super) first_poll: Option<OpId>,
     /// What became of it.
-    pub fate: Fate,
+    pub(super) fate: Fate,
 }
 
 /// What became of a message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Fate {
+pub(super) enum Fate {
     /// An ok poll returned it.
     Polled,
     /// None did, though one returned its offset or a later one.

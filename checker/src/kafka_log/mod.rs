@@ -19,7 +19,8 @@ use partita_history::{History, Value, counted};
 
 use self::anomalies::{Anomalies, Kind};
 use self::index::Index;
-use crate::collector::{CheckedKind, Collector, EXAMPLES_MAX};
+use self::lost_and_duplicated::{Fate, Message};
+use crate::collector::{Collector, EXAMPLES_MAX};
 use crate::findings::{AnomalyCount, Findings};
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
 use crate::input_error::InputError;
@@ -28,58 +29,13 @@ use crate::prose::list;
 use crate::specification::Model;
 use crate::verdict::Verdict;
 
-pub use self::anomalies::Errors;
-pub use self::lag::Lag;
-pub use self::lost_and_duplicated::{Fate, Message};
-
 /// The name of this check, as a model.
-pub const NAME: &str = "kafka-log";
+pub(crate) const NAME: &str = "kafka-log";
 
 pub(crate) const MODEL: Model = unspecified(
     NAME,
     "send, poll, txn, assign, subscribe: logs in Kafka's style lose, repeat and reorder nothing",
 );
-
-/// All that was found in a history of logs.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct LogAnalysis<'h> {
-    /// The verdict.
-    pub verdict: Verdict,
-    /// Why, in one sentence.
-    pub reason: String,
-    /// The kinds of anomalies that occurred, loss first.
-    pub errors: Vec<Errors>,
-    /// The messages that were acknowledged or polled.
-    pub messages: Vec<Message<'h>>,
-    /// The poll that was furthest behind; none if no poll was.
-    pub worst_lag: Option<Lag<'h>>,
-}
-
-/// Checks a history of logs, in near-linear time.
-///
-/// # Errors
-/// If an operation does not have the expected shape, or a message is sent twice to one key.
-pub fn analyse(history: &History) -> Result<LogAnalysis<'_>, InputError> {
-    let index = Index::new(history, &Interruption::never())?;
-    let (found, messages) = find(&index, &Interruption::never())?;
-    let found = words::told(&index, &found);
-    let is_allowed = |kind: Kind| kind.is_allowed(index.has_subscribers);
-    let (verdict, reason) = verdict(&index, &found.counts(is_allowed), &messages);
-    let errors = found.groups().iter().map(|group| Errors {
-        name: group.kind.name(),
-        count: group.count,
-        is_allowed: is_allowed(group.kind),
-        examples: found.examples(|kind| kind == group.kind).cloned().collect(),
-    });
-    Ok(LogAnalysis {
-        verdict,
-        reason,
-        errors: errors.collect(),
-        messages,
-        worst_lag: lag::worst(&index),
-    })
-}
 
 fn find<'h>(
     index: &Index<'h>,

@@ -1,4 +1,7 @@
-//! The lints: findings about the test rather than the system. `crate::linter` is their public face.
+//! The lints: findings about the *test*, such as traces of clients that record wrongly, and of tests too weak to find anything.
+//!
+//! A checker believes the history: `fail` did not happen, a process does one thing at a time, a later event came later.
+//! The lints look for signs that this is not so. They never change a verdict.
 //!
 //! What can't be read as a history at all, such as a completion without an invocation, is not a finding. The reader rejects it.
 
@@ -45,14 +48,6 @@ pub enum FindingKind {
     RepeatedValues,
     /// Refused compare-and-sets did not record what they saw.
     RefusedWithoutObserved,
-}
-
-impl FindingKind {
-    /// Whether the history is wrong, so that no verdict can be trusted. Otherwise the test is correct, but weaker or slower
-    /// to check than it could be.
-    pub fn is_mistake(self) -> bool {
-        self <= FindingKind::OtherValueCompleted
-    }
 }
 
 /// In words: `failed but seen`.
@@ -157,7 +152,7 @@ pub(crate) fn findings(
 }
 
 /// The kinds of the findings on one line; none if there are no findings.
-pub fn in_short(findings: &[Finding]) -> Option<String> {
+pub fn lints_in_short(findings: &[Finding]) -> Option<String> {
     let kinds: Vec<String> = findings.iter().map(|finding| finding.kind.to_string()).collect();
     (!kinds.is_empty()).then(|| kinds.join("; "))
 }

@@ -61,7 +61,7 @@ const GOOD: [&str; 6] = [
 #[test]
 fn a_good_test_has_no_findings() {
     assert_eq!(found("register", &GOOD), []);
-    assert_eq!(in_short(&[]), None);
+    assert_eq!(lints_in_short(&[]), None);
 }
 
 #[test]
@@ -203,7 +203,6 @@ fn a_completion_with_another_value() {
     ];
     let finding = the(FindingKind::OtherValueCompleted, &found("register", &lines));
     assert_eq!((finding.count, &finding.operations[..]), (1, &[0][..]));
-    assert!(finding.kind.is_mistake());
 }
 
 #[test]
@@ -226,7 +225,6 @@ fn tests_that_can_find_little() {
             .starts_with("Each of the 2 operations began after"),
         "{findings:?}"
     );
-    assert!(!FindingKind::OnlyNullReads.is_mistake());
     let elsewhere = [&null[..], &["1 invoke read null \"key\":\"y\"", "1 ok read 2"]].concat();
     assert!(
         found("register", &elsewhere)
@@ -289,7 +287,7 @@ fn of_a_large_history_rarely_used_keys_and_unknown_outcomes_are_reported() {
     let unknown = the(FindingKind::MostlyUnknown, &findings);
     assert!(unknown.text.starts_with("57 of 120 operations"), "{unknown:?}");
     assert!(
-        in_short(&findings)
+        lints_in_short(&findings)
             .unwrap()
             .contains("many unknown outcomes; hardly used keys")
     );

@@ -47,7 +47,6 @@ mod anomaly;
 mod budget;
 mod check_levels;
 mod cycle;
-mod deprecated;
 mod display;
 mod explain_cycle;
 mod explain_edge;
@@ -77,12 +76,11 @@ use version_index::deletes::Choice;
 use version_index::{ScanError, VersionIndex};
 
 pub use anomaly::{Anomaly, AnomalyKind, Cycle, Edge, EdgeKind, ExtraOrder};
-pub use deprecated::*;
 pub use input_error::InputError;
 pub use isolation_level::Level;
 pub use options::{Initial, Objects, Options, Sources};
 pub use report::{CausalReport, Holds, LevelResult, Report};
-pub use verify_serial_order::{OrderError, verify, verify_with};
+pub use verify_serial_order::{OrderError, verify};
 
 /// Decides which levels a history of transactions satisfies, and finds anomalies that violate the others.
 ///
@@ -105,8 +103,6 @@ pub fn check(
 /// Decides whether a history is causally consistent in the sense of most papers, such as Biswas and Enea's (2019):
 /// [`Level::Causal`], and a transaction also sees its client's earlier transactions and all that they saw. This lies between
 /// that level and [`Level::StrongSessionSnapshotIsolation`]. [`Options::consistency`] is ignored.
-///
-/// It is no [`Level`], because programs that match on all levels must keep compiling.
 ///
 /// # Errors
 /// As [`check`].

@@ -13,29 +13,11 @@ pub struct OrderError(String);
 
 /// Checks that running these transactions in this order gives the results in the history. The order must contain every
 /// successful transaction, and no failed one. It must also respect real time for strict serializability, and each client's
-/// order for strong session serializability.
+/// order for strong session serializability. The options give the level and the initial values.
 ///
 /// # Errors
 /// The first transaction that does not fit, and why.
-pub fn verify(
-    history: &History,
-    objects: Objects,
-    consistency: Level,
-    order: &[OpId],
-) -> Result<(), OrderError> {
-    let options = Options {
-        objects,
-        consistency,
-        ..Options::default()
-    };
-    verify_with(history, &options, order)
-}
-
-/// Like [`verify`], but with the options of a check, including its initial values.
-///
-/// # Errors
-/// The first transaction that does not fit, and why.
-pub fn verify_with(history: &History, options: &Options, order: &[OpId]) -> Result<(), OrderError> {
+pub fn verify(history: &History, options: &Options, order: &[OpId]) -> Result<(), OrderError> {
     let objects = options.objects;
     let mut is_done = vec![false; history.len()];
     let mut state = initial(history, objects);

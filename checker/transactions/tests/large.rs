@@ -3,7 +3,7 @@
 
 use partita_history::{Call, History, Value};
 use partita_transactions::{
-    Holds, Level, Objects, Options, Report, check, check_strong_session_causal, verify_with,
+    Holds, Level, Objects, Options, Report, check, check_strong_session_causal, verify,
 };
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
@@ -71,7 +71,7 @@ fn options(consistency: Level) -> Options {
 fn checked(history: &History, level: Level) -> Report {
     let report = check(history, &options(level), &|| false).unwrap();
     if let Some(order) = &report.order {
-        verify_with(history, &options(level), order).unwrap();
+        verify(history, &options(level), order).unwrap();
     }
     report
 }

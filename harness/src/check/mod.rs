@@ -50,10 +50,10 @@ pub(crate) struct Limits {
     #[arg(long, default_value = "auto", value_parser = ["auto", "monitor", "search"])]
     engine: String,
     /// Give up on a file after this time; its verdict is then unknown [default: 60s, or what a run had]
-    #[arg(long = "checker-time", alias = "time",  value_parser = units::duration)]
+    #[arg(long = "checker-time",  value_parser = units::duration)]
     time: Option<Duration>,
     /// Memory limit of the checker [default: 4GiB, or what a run had]
-    #[arg(long = "checker-memory", alias = "memory", value_name = "SIZE",  value_parser = units::bytes)]
+    #[arg(long = "checker-memory", value_name = "SIZE",  value_parser = units::bytes)]
     memory: Option<u64>,
 }
 

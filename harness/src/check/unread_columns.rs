@@ -54,7 +54,8 @@ pub(super) fn try_meanings(
             continue;
         }
         let verdict = history.assuming(suspect).and_then(|changed| {
-            let judged = partita_checker::judge(&changed, input.model, &input.options, &stop);
+            let check = partita_checker::Check::new(&changed, input.model, &input.options);
+            let judged = check.without_findings().judge(&stop);
             judged.ok().map(|it| it.analysis().verdict)
         });
         let (condition, remedy) = in_words(suspect);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use partita_checker::linter;
+use partita_checker::lints_in_short;
 use partita_checker::{DescribedStep, Finding, Model, Severity, Verdict, Witness};
 use partita_history::{History, printable};
 use partita_reports::run::{RunFile, Tested};
@@ -240,7 +240,7 @@ impl CheckedFile<'_> {
             for finding in lints {
                 put(&mut text, &format!("  about the test: {}", in_words(finding)));
             }
-        } else if let Some(findings) = linter::in_short(lints) {
+        } else if let Some(findings) = lints_in_short(lints) {
             put(&mut text, &format!("  about the test: {findings}"));
         }
         text

@@ -223,14 +223,7 @@ impl File {
                 .get_arguments()
                 .filter(|arg| !arg.is_hide_set() && !arg.is_required_set())
         };
-        let is_named = |arg: &&Arg| {
-            let aliases = arg.get_all_aliases().unwrap_or_default();
-            aliases
-                .into_iter()
-                .chain([name_of(arg)])
-                .any(|it| is(name.get_ref(), it))
-        };
-        let Some(arg) = args().find(is_named) else {
+        let Some(arg) = args().find(|arg| is(name.get_ref(), name_of(arg))) else {
             let what = unknown("option", name.get_ref(), args().map(name_of));
             bail!(self.error(name.span(), &what));
         };

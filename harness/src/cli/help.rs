@@ -223,8 +223,11 @@ const SYNONYMS: &[(&str, &[&str])] = &[
     ("fault faults chaos", &["nemesis"]),
     (
         "duration budget time timeout runtime",
-        &["time-budget", "time-limit"],
+        &["time-budget", "time-limit", "checker-time"],
     ),
+    ("time-limit", &["time-budget"]),
+    ("memory", &["checker-memory"]),
+    ("bin", &["binary"]),
     ("clients workers threads", &["concurrency"]),
     ("parallel", &["jobs"]),
     ("replicas servers node-count", &["nodes"]),
@@ -296,18 +299,25 @@ mod tests {
     }
 
     #[test]
-    fn other_spellings_work_too() {
-        for line in [
-            "hunt --time 1m",
-            "simulate raft --time-limit 1m",
-            "simulate raft --clients 2",
-            "check h --time 1s --memory 1GiB",
+    fn another_word_for_an_option_gets_ours_suggested() {
+        for (line, ours) in [
+            ("hunt --time 1m", "--time-budget"),
+            ("simulate raft --time-limit 1m", "--time-budget"),
+            ("simulate raft --clients 2", "--concurrency"),
+            ("simulate maelstrom --bin node", "--binary"),
+            ("check h --time 1s", "--checker-time"),
+            ("check h --memory 1GiB", "--checker-memory"),
         ] {
-            crate::cli::command()
-                .no_binary_name(true)
-                .try_get_matches_from(line.split(' '))
-                .unwrap();
+            let partita = crate::cli::command().no_binary_name(true);
+            let verb = partita.find_subcommand(line.split(' ').next().unwrap()).cloned();
+            let error = partita.try_get_matches_from(line.split(' ')).unwrap_err();
+            let said = with_synonym(error, verb.as_ref()).to_string();
+            assert!(said.contains(&format!("exists: '{ours}'")), "{said}");
         }
+    }
+
+    #[test]
+    fn other_spellings_work_too() {
         let plan = |line| crate::plan::tests::asked(line).unwrap();
         assert_eq!(plan("etcd:leased").target.name(), "etcd-leased");
         assert_eq!(plan("raft --workload list").workload.name(), "list-append");

@@ -63,7 +63,7 @@ pub(super) struct Arguments {
     #[command(flatten)]
     given: Given,
     /// How long to hunt. No run begins that would end much later. The violation that ends a hunt takes --shrink-time more
-    #[arg(long = "time-budget", alias = "time", default_value = "30m", value_parser = units::duration)]
+    #[arg(long = "time-budget", default_value = "30m", value_parser = units::duration)]
     time: Duration,
     /// How many clusters run at a time [default: as many as the processors, the memory and the disk have room for]
     #[arg(long, value_parser = clap::value_parser!(u16).range(1..))]

@@ -157,9 +157,6 @@ enum Verb {
     /// (internal) Sends a shard to the machine that started it
     #[command(hide = true)]
     SendShard(send_shard::Arguments),
-    /// (internal) The former name of `helper etcd`
-    #[command(hide = true)]
-    JoinEtcd(target_helper::Rest),
 }
 
 /// Parses the arguments and runs the command. Returns its exit code.
@@ -313,7 +310,6 @@ fn execute(words: &[OsString]) -> Result<u8, Failure> {
         Verb::Agent(arguments) => agent::main(&arguments),
         Verb::Node(arguments) => node::main(arguments),
         Verb::Helper(arguments) => target_helper::main(&arguments),
-        Verb::JoinEtcd(rest) => target_helper::run("etcd", &rest),
     };
     done.map(Verdict::exit_code).inspect_err(print_error)
 }

@@ -430,6 +430,8 @@ mod tests {
                     }],
                 }),
                 evidence: "2 of 2 probes were lost".into(),
+                disk_losses: Vec::new(),
+                spans: Vec::new(),
             },
         }));
         assert_documented("faults.jsonl", &fault);

@@ -12,31 +12,22 @@ use crate::registry::target_and_fault_lookup;
 #[derive(clap::Args)]
 pub(super) struct Arguments {
     target: String,
-    #[command(flatten)]
-    rest: Rest,
-}
-
-/// What the target itself parses.
-#[derive(clap::Args)]
-pub(super) struct Rest {
+    /// What the target itself parses.
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
     arguments: Vec<String>,
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
-    run(&arguments.target, &arguments.rest)
-}
-
-pub(super) fn run(target: &str, rest: &Rest) -> Result<Verdict, Failure> {
+    let Arguments { target, arguments } = arguments;
     if target == partita_targets::AS_USER {
-        return Err(Failure::usage(partita_targets::run_as_user(&rest.arguments)));
+        return Err(Failure::usage(partita_targets::run_as_user(arguments)));
     }
     let target = target_and_fault_lookup::target(target).map_err(Failure::Usage)?;
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
         .context("can't start the helper's runtime")?;
-    match runtime.block_on(target.helper(&rest.arguments)) {
+    match runtime.block_on(target.helper(arguments)) {
         // Not a verdict: the node ends with this code.
         Ok(code) => std::process::exit(code.into()),
         Err(error) if error.kind() == ErrorKind::InvalidInput => Err(Failure::usage(error)),

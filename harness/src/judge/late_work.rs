@@ -226,8 +226,8 @@ impl<'a> Trial<'a> {
     pub(crate) fn findings_in(&self, history: &History) -> Option<(Vec<Anomaly>, Findings)> {
         let mut options = self.check.options.clone();
         options.explained_max = usize::MAX;
-        let found = partita_checker::check_with_findings(history, self.check.model, &options, self.stop);
-        let (analysis, findings) = found.ok()?;
+        let found = Check::new(history, self.check.model, &options).run(self.stop);
+        let (analysis, _, findings) = found.ok()?;
         matches!(analysis.verdict, Verdict::Valid | Verdict::Invalid)
             .then_some((analysis.anomalies, findings))
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use partita_checker::Verdict;
 use partita_reports::run::{FaultCount, Outcomes};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::triage::{Case, are_known, known};
 use crate::verdict::rank;
@@ -31,6 +31,7 @@ pub(crate) struct MatrixTest {
     /// The system under test.
     pub(crate) target: String,
     /// The arguments of `partita` for each try. Only canaries have several tries.
+    #[serde(deserialize_with = "stored_tries")]
     pub(crate) tries: Vec<Vec<String>>,
     /// How long the load of a try lasts, in milliseconds.
     pub(crate) load_ms: u64,
@@ -137,9 +138,38 @@ impl TestResult {
     }
 }
 
+/// Reads the tries of a stored test. Earlier releases had other names for two options of `simulate`.
+fn stored_tries<'de, D: Deserializer<'de>>(stored: D) -> Result<Vec<Vec<String>>, D::Error> {
+    let mut tries = Vec::<Vec<String>>::deserialize(stored)?;
+    let is_simulation = |words: &&mut Vec<String>| words.first().is_some_and(|it| it == "simulate");
+    for word in tries.iter_mut().filter(is_simulation).flatten() {
+        for (old, new) in [("--clients", "--concurrency"), ("--time-limit", "--time-budget")] {
+            if word.split('=').next() == Some(old) {
+                word.replace_range(..old.len(), new);
+            }
+        }
+    }
+    Ok(tries)
+}
+
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
+
+    #[test]
+    fn a_stored_simulation_gets_the_present_names_of_its_options() {
+        let loaded = |line: &str| {
+            let mut stored = test("stored", None);
+            stored.tries = vec![line.split(' ').map(str::to_owned).collect()];
+            let json = serde_json::to_string(&stored).unwrap();
+            serde_json::from_str::<MatrixTest>(&json).unwrap().tries[0].join(" ")
+        };
+        assert_eq!(
+            loaded("simulate raft --clients 2 --time-limit=1m"),
+            "simulate raft --concurrency 2 --time-budget=1m"
+        );
+        assert_eq!(loaded("run raft --time-limit 1m"), "run raft --time-limit 1m");
+    }
 
     pub(crate) fn test(name: &str, canary: Option<&str>) -> MatrixTest {
         MatrixTest {

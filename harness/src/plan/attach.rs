@@ -162,7 +162,7 @@ mod tests {
         assert!(
             matches!(plan.attach[0], AttachedNode::Address { address, .. } if address.ip().is_loopback())
         );
-        assert_eq!(plan.cluster_options("run".as_ref()).hosts["n1"], "localhost");
+        assert_eq!(plan.target_options("run".as_ref()).hosts["n1"], "localhost");
         assert!(toml::to_string(&plan).unwrap().contains("\"n1=localhost:2379\""));
     }
 

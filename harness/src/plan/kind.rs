@@ -7,7 +7,7 @@ use anyhow::bail;
 use partita_nemesis::crash_points::CrashPoints;
 use partita_nemesis::fault::Fault;
 use partita_nemesis::sandbox::{NetworkChoice, NetworkKind, SandboxOptions};
-use partita_targets::{ClusterOptions, Target};
+use partita_targets::Target;
 use partita_workloads::Workload;
 use partita_workloads::ordered_map::has_test_cases;
 
@@ -97,14 +97,6 @@ impl Clock {
             // Waiting costs less, but idle programs still poll: a queue takes about a second of the processor for five of waiting.
             Clock::Paused | Clock::Supervised => 103,
         }
-    }
-
-    /// What a target must know of this clock.
-    pub(super) fn cluster_options(self, target: &dyn Target) -> ClusterOptions {
-        let mut options = ClusterOptions::default();
-        options.virtual_time = self == Clock::Paused;
-        options.is_built = self == Clock::Supervised && target.facts().stages.is_some();
-        options
     }
 }
 

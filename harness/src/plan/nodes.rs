@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use partita_nemesis::check_names;
-use partita_targets::{ClusterOptions, LatencyDistribution, Role, Target};
+use partita_targets::{LatencyDistribution, Options, Role, Target};
 
+use super::kind::Clock;
 use super::{AttachedNode, OptionError, Placement, Plan, Problem, RunRequest, node_names};
 use crate::os::own_executable;
 use crate::registry::consistency::Consistency;
@@ -114,26 +115,34 @@ pub(super) fn usual(target: &dyn Target, placement: &Placement) -> Vec<String> {
 
 impl Plan {
     /// What the target learns about the run in this directory.
-    pub(crate) fn cluster_options(&self, directory: &Path) -> ClusterOptions {
-        let mut options = self.clock().cluster_options(self.target);
-        options.seed = self.seed;
-        options.workload = self.workload.name();
-        options.object = self.workload.object();
-        options.topology.clone_from(&self.topology);
-        directory.clone_into(&mut options.directory);
-        options.node_arguments.clone_from(&self.node_args);
-        options.latency = Duration::from_millis(self.latency_ms);
-        options.latency_distribution = self.latency_dist;
-        options.own_program = own_executable::path().unwrap_or_default();
+    pub(crate) fn target_options(&self, directory: &Path) -> Options {
         let hosts = self.attach.iter().filter_map(|it| match it {
             AttachedNode::Address { node, host, .. } => Some((node.clone(), host.clone()?)),
             _ => None,
         });
-        options.hosts = hosts.collect();
-        options.has_twins = self.has_twins();
-        options.changes_members = self.changes_members();
-        options.binds_clients = self.binds_clients();
-        options
+        Options {
+            own_program: own_executable::path().unwrap_or_default(),
+            binary: self.binary.clone(),
+            defect: self.defect.map(|defect| defect.name.to_owned()),
+            snapshot_entries: self.snapshot_entries,
+            lease_reads: self.lease_reads,
+            steps: None,
+            isolation: self.isolation.map(str::to_owned),
+            seed: self.seed,
+            workload: self.workload.name(),
+            object: self.workload.object(),
+            topology: self.topology.clone(),
+            directory: directory.to_owned(),
+            hosts: hosts.collect(),
+            has_twins: self.has_twins(),
+            node_arguments: self.node_args.clone(),
+            latency: Duration::from_millis(self.latency_ms),
+            latency_distribution: self.latency_dist,
+            virtual_time: self.clock() == Clock::Paused,
+            is_built: self.clock() == Clock::Supervised && self.target.facts().stages.is_some(),
+            changes_members: self.changes_members(),
+            binds_clients: self.binds_clients(),
+        }
     }
 
     /// Whether a client keeps to one node. Sequential consistency allows a node to lag, so one that moved would see time go back.

@@ -15,21 +15,9 @@ const OPERATION_TIMEOUT_MS: u64 = 1_000;
 /// A statement may wait until the database has found a deadlock, or make a table.
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The target's defaults for this type of object: its facts, unless it has special ones.
-#[expect(
-    clippy::disallowed_methods,
-    reason = "it is what `run_defaults_for` gives if the target has no special ones"
-)]
-fn for_object(target: &dyn Target, object: &str) -> RunDefaults {
-    match target.run_defaults_for(object) {
-        usual if usual == target.run_defaults() => target.facts().run_defaults,
-        special => special,
-    }
-}
-
 /// The target's defaults for this workload.
 pub(super) fn for_workload(target: &dyn Target, workload: &dyn Workload) -> RunDefaults {
-    let mut defaults = for_object(target, workload.object());
+    let mut defaults = target.run_defaults_for(workload.object());
     if Load::of(workload) == Load::Sql {
         defaults.operation_timeout = defaults.operation_timeout.max(Some(STATEMENT_TIMEOUT));
     }
@@ -38,7 +26,7 @@ pub(super) fn for_workload(target: &dyn Target, workload: &dyn Workload) -> RunD
 
 /// The level that the target promises for this type of object, if it names one.
 pub(super) fn consistency(target: &dyn Target, object: &str) -> Option<&'static str> {
-    (for_object(target, object).consistency).or(target.facts().run_defaults.consistency)
+    (target.run_defaults_for(object).consistency).or(target.facts().run_defaults.consistency)
 }
 
 /// An operation has at least the time for so many messages, one after the other.

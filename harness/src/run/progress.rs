@@ -268,6 +268,8 @@ mod tests {
             links: Vec::new(),
             effect: None,
             evidence: "2 of 2 probes were lost".into(),
+            disk_losses: Vec::new(),
+            spans: Vec::new(),
         };
         use FaultOutcome::{Skipped, Took, Uncertain};
         let lines = [

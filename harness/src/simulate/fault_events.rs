@@ -34,6 +34,8 @@ pub(super) fn event(record: &FaultRecord) -> FaultEvent {
             links: cut(fault).iter().map(ToString::to_string).collect(),
             effect: (record.phase == Phase::Injected).then(|| effect(fault)),
             evidence: evidence.to_owned(),
+            disk_losses: Vec::new(),
+            spans: Vec::new(),
         },
     }
 }

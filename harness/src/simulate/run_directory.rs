@@ -159,12 +159,9 @@ fn check(
         .into_iter()
         .flat_map(name_lookup::checks)
     {
-        let (check, found) = partita_checker::check_with_findings(
-            history,
-            name_lookup::model(name)?,
-            &Default::default(),
-            &|| false,
-        )?;
+        let (check, _, found) =
+            partita_checker::Check::new(history, name_lookup::model(name)?, &Default::default())
+                .run(&|| false)?;
         checks.push(check);
         findings.push(found);
     }

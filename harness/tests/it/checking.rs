@@ -126,7 +126,7 @@ fn bad_input_is_reported_by_file_and_line() {
         &["unknown model `abacus`; `partita list models` shows all"],
     );
     refused(&[], &["required"]);
-    refused(&[&torn, "--time", "soon"], &["such as 30s"]);
+    refused(&[&torn, "--checker-time", "soon"], &["such as 30s"]);
 }
 
 /// An error in a file is reported with its position, and does nothing worse than reject the file.
@@ -204,7 +204,7 @@ fn a_spent_budget_is_unknown() {
         "h.jsonl",
         &[WRITE[0], WRITE[1], READ[0], READ[1]],
     );
-    for arguments in [["--time", "0s"], ["--memory", "0"]] {
+    for arguments in [["--checker-time", "0s"], ["--checker-memory", "0"]] {
         let search = ["check", &file, "--engine", "search"];
         let output = partita(&search).args(arguments).output().unwrap();
         let text = printed(&output);

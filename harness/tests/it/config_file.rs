@@ -88,7 +88,7 @@ fn the_command_line_beats_the_file() {
     let user = User::new();
     user.write(
         "partita.toml",
-        "[list]\nkind = \"sets\"\n[simulate]\nseeds = 3\njson = true\ntime-limit = \"1h\"\n[check]\ntime = \"1h\"\n",
+        "[list]\nkind = \"sets\"\n[simulate]\nseeds = 3\njson = true\ntime-budget = \"1h\"\n[check]\nchecker-time = \"1h\"\n",
     );
     let sets = line(&user.says("a", &["list"]));
     assert!(

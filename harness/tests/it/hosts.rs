@@ -282,7 +282,7 @@ fn shards_get_the_definition_and_a_dead_host_is_shown_with_its_cause() {
     assert!(sparse.len() == 64 << 20 && sparse.blocks() < 100, "{sparse:?}");
 
     let told = on_hosts(
-        "hunt project/store.toml --nodes 1 --nemesis pause:all --rate 100 --time-limit 4s --time 1s",
+        "hunt project/store.toml --nodes 1 --nemesis pause:all --rate 100 --time-limit 4s --time-budget 1s",
     );
     assert_documented("partita hunt --on HOSTS --json", &told);
     assert!(told["shards"][0]["episodes"].as_u64() > Some(0), "{told}");

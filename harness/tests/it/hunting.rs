@@ -45,7 +45,7 @@ fn hunt_local_reads(factor: u32) -> Result<(), TooLittle> {
     ];
     let output = hunt(
         home.path(),
-        &[&defect[..], &["--time", "90s", "--seed", "1"]].concat(),
+        &[&defect[..], &["--time-budget", "90s", "--seed", "1"]].concat(),
     );
     let output = exited_with(1, output)?;
     let result = json(&output);
@@ -107,7 +107,7 @@ fn a_hunt_resumes_only_with_its_own_target() {
     let home = Folder::new();
     let options = [
         "raft",
-        "--time",
+        "--time-budget",
         "1s",
         "--time-limit",
         "4s",
@@ -130,13 +130,13 @@ fn a_hunt_resumes_only_with_its_own_target() {
     let corpus = std::fs::read_to_string(corpus).unwrap();
     assert_documented("corpus.json", &serde_json::from_str(&corpus).unwrap());
     // Two runs begin before the time is over.
-    let resumed = partita(&["hunt", "--json", "--time", "1s", "--jobs", "2", "--resume"])
+    let resumed = partita(&["hunt", "--json", "--time-budget", "1s", "--jobs", "2", "--resume"])
         .arg(home.path().join("hunt"))
         .output()
         .unwrap();
     assert_eq!(json(&resumed)["episodes"], 4, "{}", printed(&resumed));
 
-    let other = hunt(home.path(), &["zab", "--time", "1s", "--nemesis", "kill"]);
+    let other = hunt(home.path(), &["zab", "--time-budget", "1s", "--nemesis", "kill"]);
     assert_eq!(other.status.code(), Some(254), "{}", printed(&other));
     assert!(
         printed(&other).contains("has other options"),
@@ -149,7 +149,8 @@ fn a_hunt_resumes_only_with_its_own_target() {
 #[ignore = "second tier: it waits for half a minute"]
 fn a_pipe_is_told_what_runs_while_no_run_ends() {
     let (_turn, home) = (turn(), Folder::new());
-    let options = "hunt raft --nodes 3 --rate 20 --nemesis pause --time-limit 45s --time 20s --jobs 1 --dir";
+    let options =
+        "hunt raft --nodes 3 --rate 20 --nemesis pause --time-limit 45s --time-budget 20s --jobs 1 --dir";
     let output = partita(&Vec::from_iter(options.split(' ')))
         .arg(home.path().join("hunt"))
         .output()
@@ -238,7 +239,7 @@ fn hunt_after(home: &Path, first: &str, time: &str) -> Output {
     );
     std::fs::write(&program, script).unwrap();
     std::fs::set_permissions(&program, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
-    let options = "hunt raft --nodes 1 --nemesis pause --time-limit 3s --jobs 2 --json --time";
+    let options = "hunt raft --nodes 1 --nemesis pause --time-limit 3s --jobs 2 --json --time-budget";
     let mut command = partita(&options.split(' ').collect::<Vec<_>>());
     command.args([time, "--binary"]).arg(program);
     command.arg("--dir").arg(home.join("hunt")).output().unwrap()

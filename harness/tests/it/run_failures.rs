@@ -65,7 +65,7 @@ fn unknown_names_are_answered_with_the_valid_ones() {
 #[test]
 fn a_node_that_waits_to_join_says_what_it_lacks() {
     let joins = |arguments: &[&str]| {
-        partita(&["join-etcd", "--name", "n1"])
+        partita(&["helper", "etcd", "--name", "n1"])
             .args(arguments)
             .output()
             .unwrap()

@@ -260,7 +260,7 @@ fn etcd_survives_changes_of_members_and_of_the_leader_and_compactions() {
         let log = directory.join(format!("nodes/n{node}/node.log"));
         std::fs::read_to_string(log)
             .unwrap()
-            .contains("partita join-etcd: was added; the members are n1, n2, n3")
+            .contains("partita helper etcd: was added; the members are n1, n2, n3")
     });
     assert!(joined, "no log tells of a node that joined");
 }

@@ -152,7 +152,7 @@ fn hunt(bed: &Bed, machines: &str) {
         assert_documented("partita hunt --on HOSTS --json", &told);
         (told, printed(&output))
     };
-    let (found, said) = hunt("--defect stale-reads --time 1h --dir found");
+    let (found, said) = hunt("--defect stale-reads --time-budget 1h --dir found");
     let mut runs = found["shards"]
         .as_array()
         .unwrap()
@@ -162,7 +162,7 @@ fn hunt(bed: &Bed, machines: &str) {
         found["verdict"] == "invalid" && runs.any(|run| bed.path().join(run).join("report.html").exists()),
         "{said}"
     );
-    let (nothing, said) = hunt("--time 1s --dir nothing");
+    let (nothing, said) = hunt("--time-budget 1s --dir nothing");
     assert_eq!(
         nothing["reason"], "nothing was violated in 2 runs of 2 shards",
         "{said}"

@@ -119,7 +119,7 @@ fn a_search_that_runs_out_of_time_says_where_to_go_on() {
     let printed = |more: &[&str]| {
         String::from_utf8(simulate(&[&["raft", "--first", "500"], more].concat()).stdout).unwrap()
     };
-    let text = printed(&["--seeds", "1000000", "--time-limit", "1s"]);
+    let text = printed(&["--seeds", "1000000", "--time-budget", "1s"]);
     let done: u64 = text.split(' ').find_map(|word| word.parse().ok()).unwrap();
     let rest = format!("to go on: --first {} --seeds {}\n", 500 + done, 1_000_000 - done);
     assert!(text.ends_with(&rest), "{text}");
@@ -132,7 +132,7 @@ fn invalid_arguments_of_simulate_are_a_usage_error() {
         &["no-such-protocol"][..],
         &["raft", "--defect", "no-such-defect"],
         &["raft", "--nodes", "0"],
-        &["raft", "--guided", "--clients", "0"],
+        &["raft", "--guided", "--concurrency", "0"],
         &["raft", "--scenario", "/no/such/file"],
     ] {
         let output = simulate(wrong);

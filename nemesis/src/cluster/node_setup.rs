@@ -33,13 +33,8 @@ impl Cluster {
     }
 
     /// Makes the mounted disks [strict](crate::fault::FaultFacts::needs_strict_disks). Call it before the first node is started.
-    pub fn make_disks_strict(&self) {
-        self.make_disks_strict_with(None);
-    }
-
-    /// The same, for disks that may write fewer bytes than a sector atomically.
-    #[doc(hidden)]
-    pub fn make_disks_strict_with(&self, atomic_bytes: Option<u64>) {
+    /// They write `atomic_bytes` whole or not at all, by default a sector.
+    pub fn make_disks_strict(&self, atomic_bytes: Option<u64>) {
         let atomic_bytes = atomic_bytes.unwrap_or(disk::SECTOR);
         self.nodes
             .iter()
@@ -94,13 +89,8 @@ impl Cluster {
 
     /// Makes the nodes' programs start in the file system of an image, where their folders and the run's `shared` are at the same
     /// paths. Call it after the disks are mounted, and before the first node is started.
-    pub fn use_image(&self, image: &Image, run_dir: &Path) -> Result<(), ClusterError> {
-        self.use_image_for(image, run_dir, &|_| true)
-    }
-
-    /// The same for some nodes. The others run programs of this machine.
-    #[doc(hidden)]
-    pub fn use_image_for(
+    /// The nodes that are not `is_inside` run programs of this machine.
+    pub fn use_image(
         &self,
         image: &Image,
         run_dir: &Path,

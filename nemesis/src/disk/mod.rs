@@ -61,8 +61,6 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-#[expect(deprecated, reason = "the old paths stay")]
-pub use crate::deprecated::{Reach, why_no_disk_faults as obstacle};
 pub(crate) use corruption::{Damage, DamageKind, files};
 #[doc(hidden)]
 pub use crash_point::CrashPoint;

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use partita_target::{
-    BoxFuture, Changed, CommandFault, FaultCommands, Maintenance, MemberFacts, ProcedureStep, Status,
+    BoxFuture, Change, Changed, CommandFault, FaultCommands, Maintenance, MemberFacts, ProcedureStep, Status,
     StepCommand,
 };
 use tokio::time::Instant;
@@ -12,9 +12,9 @@ use crate::CommandSpec;
 
 /// The operator of a cluster, who can change it, and restart its nodes. Nodes are given by their index in the cluster. Every
 /// call has a timeout.
-pub trait Administrator: Send + Sync {
-    /// Adds a node, which runs and waits to become a member.
-    fn add(&self, node: usize) -> BoxFuture<'_, Changed>;
+pub trait ClusterOperator: Send + Sync {
+    /// Asks the target's [administrator](partita_target::Administrator) for a change.
+    fn change(&self, change: Change) -> BoxFuture<'_, Changed>;
 
     /// How nodes become members.
     #[doc(hidden)]
@@ -28,26 +28,6 @@ pub trait Administrator: Send + Sync {
         false
     }
 
-    /// Adds a node as a member without a vote.
-    #[doc(hidden)]
-    fn add_learner(&self, node: usize) -> BoxFuture<'_, Changed> {
-        self.add(node)
-    }
-
-    /// Gives such a member its vote.
-    #[doc(hidden)]
-    fn promote(&self, node: usize) -> BoxFuture<'_, Changed> {
-        let _ = node;
-        Box::pin(async { Changed::Done })
-    }
-
-    /// Takes the vote of a member.
-    #[doc(hidden)]
-    fn demote(&self, node: usize) -> BoxFuture<'_, Changed> {
-        let _ = node;
-        Box::pin(async { Changed::Rejected("the target has no call for it".into()) })
-    }
-
     /// Gives a node that is not a member another address for its peers, from its next start without data.
     #[doc(hidden)]
     fn move_node(&self, node: usize) -> Result<(), String> {
@@ -55,7 +35,7 @@ pub trait Administrator: Send + Sync {
         Err("the target has no call for it".into())
     }
 
-    /// Like [`start_anew`](Administrator::start_anew), but a process that does nothing stands in for the node. So no other fault can
+    /// Like [`start_anew`](ClusterOperator::start_anew), but a process that does nothing stands in for the node. So no other fault can
     /// start its program.
     #[doc(hidden)]
     fn park(&self, node: usize) -> BoxFuture<'_, Result<i32, String>> {
@@ -80,24 +60,15 @@ pub trait Administrator: Send + Sync {
         None
     }
 
-    /// Removes a member.
-    fn remove(&self, node: usize) -> BoxFuture<'_, Changed>;
-
     /// How long the members must have been connected before they accept a change of members.
     fn settling(&self) -> Duration;
-
-    /// Makes the leader hand over, to this node if one is given.
-    fn transfer(&self, to: Option<usize>) -> BoxFuture<'_, Changed>;
 
     /// A transfer for which `leader` is asked first. Also returns the node that gave the answer, if that is known.
     #[doc(hidden)]
     fn transfer_from(&self, leader: usize, to: Option<usize>) -> BoxFuture<'_, (Changed, Option<usize>)> {
         let _ = leader;
-        Box::pin(async move { (self.transfer(to).await, None) })
+        Box::pin(async move { (self.change(Change::Transfer(to)).await, None) })
     }
-
-    /// Makes a node take a snapshot.
-    fn snapshot(&self, node: usize) -> BoxFuture<'_, Changed>;
 
     /// Whether nodes can compact and defragment.
     fn is_maintained(&self) -> bool {

@@ -8,7 +8,6 @@ use partita_generator::possible_fault::{FaultRole, Unit};
 use partita_generator::settings::Settings;
 
 use super::disk_call_trigger::strike;
-use super::facts::older_methods;
 use super::injection_context::{ExplicitVictims, Hit, Injection};
 use super::{
     BoxFuture, Capability, Category, Context, Failpoint, Fault, FaultFacts, Injected, LENGTHS_MS, Setting,
@@ -216,8 +215,6 @@ impl Fault for Builtin {
             since: self.since,
         }
     }
-
-    older_methods!();
 
     fn shapes(&self) -> &'static [Shape] {
         self.shapes.listed

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use super::member_changes::{Absence, HEALING, MemberChanges};
-use super::{Capability, Context};
+use super::{Capability, Change, Context};
 use crate::fault_evidence::Evidence;
 use crate::shape::nodes;
 
@@ -24,14 +24,14 @@ pub(super) const DEMOTE: Builtin = Builtin {
 };
 
 async fn inject(hit: Hit<'_>) -> Injection {
-    let administrator = hit.administrator()?;
+    let operator = hit.operator()?;
     if hit.victims.len() == hit.cluster.len() {
         return Err("no voter would be left".into());
     }
-    let mut changes = MemberChanges::new(hit.context, administrator);
+    let mut changes = MemberChanges::new(hit.context, operator);
     for &node in &hit.victims {
         let absence = changes
-            .take_out(node, "demoted", true, || administrator.demote(node))
+            .take_out(node, "demoted", true, || operator.change(Change::Demote(node)))
             .await;
         changes.absent.extend(absence.map(|it| (node, it)));
         // The next demotion would only time out, too.
@@ -48,22 +48,23 @@ async fn inject(hit: Hit<'_>) -> Injection {
 }
 
 async fn heal(context: Context, demoted: Vec<(usize, Absence)>) -> Evidence {
-    let Some(administrator) = context.administrator.as_deref() else {
+    let Some(operator) = context.operator.as_deref() else {
         return Evidence::default();
     };
-    let (mut changes, deadline) = (
-        MemberChanges::new(&context, administrator),
-        Instant::now() + HEALING,
-    );
+    let (mut changes, deadline) = (MemberChanges::new(&context, operator), Instant::now() + HEALING);
     // The last may be uncertain. It is made sure of first, or it might take effect after the promotion.
     for &(node, absence) in demoted.iter().rev() {
         if absence == Absence::Uncertain {
             changes
-                .make(node, "demoted", deadline, || administrator.demote(node))
+                .make(node, "demoted", deadline, || {
+                    operator.change(Change::Demote(node))
+                })
                 .await;
         }
         if changes
-            .make(node, "promoted", deadline, || administrator.promote(node))
+            .make(node, "promoted", deadline, || {
+                operator.change(Change::Promote(node))
+            })
             .await
             .is_some()
         {

@@ -52,7 +52,7 @@ pub struct FaultFacts {
     pub overlaps_itself: bool,
     /// What the operator of the target must be able to do.
     pub needs: Option<Capability>,
-    /// Whether the operator of the target must be able to [compact and defragment](super::Administrator::maintain).
+    /// Whether the operator of the target must be able to [compact and defragment](super::ClusterOperator::maintain).
     pub needs_maintenance: bool,
     /// Whether it needs [another program](crate::CommandSpec::other) for the nodes.
     pub needs_other_program: bool,
@@ -137,39 +137,3 @@ impl Default for FaultFacts {
         }
     }
 }
-
-/// Makes the older methods for single facts answer from `facts`, because users' programs call them on built-in faults.
-macro_rules! older_methods {
-    () => {
-        older_methods! {
-            fn shapes_on_request(&self) -> &'static [$crate::fault::Shape];
-            fn category(&self) -> $crate::fault::Category;
-            fn is_standard(&self) -> bool;
-            fn is_outage(&self) -> bool;
-            fn crash_rank(&self) -> u8;
-            fn rewrites_files(&self) -> bool;
-            fn takes_failpoints(&self) -> bool;
-            fn lengths_ms(&self) -> &'static [std::ops::RangeInclusive<u64>];
-            fn needs_disks(&self) -> bool;
-            fn needs_strict_disks(&self) -> bool;
-            fn needs_connections(&self) -> bool;
-            fn networks(&self) -> &'static [$crate::sandbox::NetworkKind];
-            fn on_containers(&self) -> Option<$crate::containers::Access>;
-            fn takes_grudges(&self) -> bool;
-            fn overlaps_itself(&self) -> bool;
-            fn needs(&self) -> Option<$crate::fault::Capability>;
-            fn needs_maintenance(&self) -> bool;
-            fn needs_other_program(&self) -> bool;
-            fn runs_twins(&self) -> bool;
-            fn is_harsh(&self) -> bool;
-            fn lasts(&self) -> bool;
-            fn slows(&self) -> bool;
-            fn isolates(&self) -> bool;
-            fn settings(&self) -> &'static [$crate::fault::Setting];
-        }
-        fn bends_clocks(&self) -> bool { self.facts().changes_clocks }
-    };
-    ($(fn $name:ident(&self) -> $type:ty;)+) => { $(fn $name(&self) -> $type { self.facts().$name })+ };
-}
-
-pub(super) use older_methods;

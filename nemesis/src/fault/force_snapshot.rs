@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection, nothing_to_heal};
-use super::{Capability, Changed, Context, Maintenance, Status, maintenance};
+use super::{Capability, Change, Changed, Context, Maintenance, Status, maintenance};
 use crate::fault_evidence::Evidence;
 use crate::shape::nodes::{ALL, LEADER, ONE};
 use crate::shape::shapes;
@@ -31,9 +31,9 @@ const FIRST_STATUS_TIMEOUT: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 async fn inject(hit: Hit<'_>) -> Injection {
-    let (context, cluster, administrator) = (hit.context, hit.cluster, hit.administrator()?);
+    let (context, cluster, operator) = (hit.context, hit.cluster, hit.operator()?);
     // Such a store truncates its log by itself. An operator can only compact its history.
-    if administrator.is_maintained() {
+    if operator.is_maintained() {
         return maintenance::inject(
             hit,
             &[Maintenance::Compact { behind: 0 }, Maintenance::Defragment],
@@ -43,7 +43,9 @@ async fn inject(hit: Hit<'_>) -> Injection {
     let before = statuses_with_snapshots(context, &hit.victims).await;
     let is_empty = |node: &usize| matches!(before.get(*node), Some(Some(status)) if status.applied == 0);
     let (empty, victims): (Vec<usize>, Vec<usize>) = hit.victims.iter().partition(|node| is_empty(node));
-    let asked = victims.iter().map(|&node| administrator.snapshot(node));
+    let asked = victims
+        .iter()
+        .map(|&node| operator.change(Change::Snapshot(node)));
     let answers = futures_util::future::join_all(asked).await;
     let nothing = |node| format!("{} has nothing to take a snapshot of", cluster.name(node));
     let mut evidence = Evidence::default();

@@ -9,7 +9,7 @@ use partita_generator::possible_fault::FROM_START;
 use partita_generator::settings::Settings;
 use tokio::time::Instant;
 
-use super::{Administrator, BoxFuture, Capability, Context, Fault, Healed, Injected, LEADER};
+use super::{BoxFuture, Capability, ClusterOperator, Context, Fault, Healed, Injected, LEADER};
 use crate::cluster::Cluster;
 use crate::fault_evidence::Evidence;
 use crate::network::Link;
@@ -158,9 +158,9 @@ impl<'a> Hit<'a> {
         self.def.map_or(Course::Steady, |def| def.course)
     }
 
-    pub(super) fn administrator(&self) -> Result<&'a dyn Administrator, String> {
-        let administrator = self.context.administrator.as_deref();
-        administrator.ok_or_else(|| "the target has no call for it".into())
+    pub(super) fn operator(&self) -> Result<&'a dyn ClusterOperator, String> {
+        let operator = self.context.operator.as_deref();
+        operator.ok_or_else(|| "the target has no call for it".into())
     }
 
     /// The names of these nodes, as a list for people.

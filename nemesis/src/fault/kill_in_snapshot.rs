@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
-use super::{Administrator, Capability, Changed};
+use super::{Capability, Change, Changed, ClusterOperator};
 use crate::fault_evidence::Evidence;
 
 pub(super) const KILL_IN_SNAPSHOT: Builtin = Builtin {
@@ -25,9 +25,9 @@ pub(super) const KILL_IN_SNAPSHOT: Builtin = Builtin {
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 async fn inject(hit: Hit<'_>) -> Injection {
-    let (administrator, nodes) = (hit.administrator()?, hit.running()?);
+    let (operator, nodes) = (hit.operator()?, hit.running()?);
     let _guard = hit.release_on_drop();
-    let kills = nodes.iter().map(|&node| kill_one(&hit, administrator, node));
+    let kills = nodes.iter().map(|&node| kill_one(&hit, operator, node));
     let (killed, evidence): (Vec<_>, Vec<_>) = join_all(kills).await.into_iter().unzip();
     let evidence = Evidence::from_iter(evidence).and(Killed(killed).wait(hit.cluster).await);
     Ok(hit.injected(nodes, evidence, kill::restart))
@@ -36,14 +36,14 @@ async fn inject(hit: Hit<'_>) -> Injection {
 /// Asks a node for a snapshot, and kills it when it creates a file. Returns the node with its pid, if it still ran.
 async fn kill_one(
     hit: &Hit<'_>,
-    administrator: &dyn Administrator,
+    operator: &dyn ClusterOperator,
     index: usize,
 ) -> ((usize, Option<i32>), Evidence) {
     let (node, name) = (hit.cluster.node(index), hit.cluster.name(index));
     if let Err(why) = node.kill_on_new_file(hit.id, TIMEOUT) {
         return ((index, None), Evidence::uncertain(format!("{name}: {why}")));
     }
-    let answer = administrator.snapshot(index).await;
+    let answer = operator.change(Change::Snapshot(index)).await;
     let (file, pid) = node.finish_kill_on_new_file(hit.id);
     let note = match (&file, answer) {
         (Some(file), _) => format!("was killed when it had begun {}", file.display()),

@@ -31,7 +31,7 @@ const TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 async fn inject(hit: Hit<'_>) -> Injection {
-    let (observer, administrator) = (&hit.context.observer, hit.administrator()?);
+    let (observer, operator) = (&hit.context.observer, hit.operator()?);
     let before = acknowledged_leader(&observer.look().await);
     // Leadership may have moved since the victims were drawn.
     let leads = |name: &String| before.as_ref().is_some_and(|(leader, _)| leader == name);
@@ -47,7 +47,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
     }
     let before = before.map_or("nobody".into(), |(leader, term)| format!("{leader}, term {term}"));
     let began = Instant::now();
-    let (changed, asked) = administrator.transfer_from(leader, to).await;
+    let (changed, asked) = operator.transfer_from(leader, to).await;
     let asked = asked.unwrap_or(leader);
     let answer = match changed {
         Changed::Done => "done".to_owned(),

@@ -32,10 +32,10 @@ pub(super) const LOST_DISK: Builtin = Builtin {
 };
 
 async fn inject(hit: Hit<'_>) -> Injection {
-    let (cluster, administrator, victims) = (hit.cluster, hit.administrator()?, corruptible(&hit)?);
+    let (cluster, operator, victims) = (hit.cluster, hit.operator()?, corruptible(&hit)?);
     let disks = cluster.take_disks(&victims).await;
     cluster.may_undo_data()?;
-    let is_replaced = administrator.replaces_lost_disks();
+    let is_replaced = operator.replaces_lost_disks();
     for &node in victims.iter().filter(|_| is_replaced) {
         // No other fault may start it as a member without its data.
         cluster.set_command(node, CommandSpec::stand_in());
@@ -44,7 +44,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
     let mut lost = 0;
     for &node in &victims {
         let name = cluster.name(node);
-        match administrator.wipe(node).await {
+        match operator.wipe(node).await {
             Ok(files) => {
                 lost += files;
                 evidence.note(format!("{name} has lost {}", counted(files as u64, "file")));
@@ -61,7 +61,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
         return Ok(hit.injected(victims, evidence, kill::restart));
     }
     for &node in &victims {
-        if let Err(why) = administrator.park(node).await {
+        if let Err(why) = operator.park(node).await {
             evidence.doubt(format!("{} could not be kept empty: {why}", cluster.name(node)));
         }
     }
@@ -69,10 +69,10 @@ async fn inject(hit: Hit<'_>) -> Injection {
 }
 
 async fn replace(context: Context, nodes: Vec<usize>) -> Evidence {
-    let Some(administrator) = context.administrator.as_deref() else {
+    let Some(operator) = context.operator.as_deref() else {
         return Evidence::default();
     };
-    let mut changes = MemberChanges::new(&context, administrator);
+    let mut changes = MemberChanges::new(&context, operator);
     changes
         .replace_all(&nodes, Instant::now() + HEALING * nodes.len() as u32)
         .await;

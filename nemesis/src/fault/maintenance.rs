@@ -59,10 +59,10 @@ const DRAWN_BEHIND: [u64; 6] = [0, 0, 0, 1, 5, 50];
 
 /// Gives all victims the tasks, one after the other.
 pub(super) async fn inject(hit: Hit<'_>, tasks: &[Maintenance]) -> Injection {
-    let (administrator, running) = (hit.administrator()?, hit.running()?);
+    let (operator, running) = (hit.operator()?, hit.running()?);
     let (mut nodes, mut evidence) = (BTreeSet::new(), Evidence::default());
     for &task in tasks {
-        let answers = join_all(running.iter().map(|&node| administrator.maintain(node, task))).await;
+        let answers = join_all(running.iter().map(|&node| operator.maintain(node, task))).await;
         for (&node, answer) in running.iter().zip(answers) {
             let name = hit.cluster.name(node);
             match answer {

@@ -6,8 +6,8 @@ use std::time::Duration;
 use partita_generator::milestone::Milestone;
 use tokio::time::Instant;
 
-use super::admin_interface::{Administrator, acknowledged_leader, agreeing_majority};
-use super::{BoxFuture, Changed, Context};
+use super::admin_interface::{ClusterOperator, acknowledged_leader, agreeing_majority};
+use super::{BoxFuture, Change, Changed, Context};
 use crate::fault_evidence::Evidence;
 use crate::node::ProcessState;
 
@@ -89,7 +89,7 @@ async fn ask<'a>(deadline: Instant, change: impl Fn() -> BoxFuture<'a, Changed>)
 /// Changes of members, and what is known about them so far.
 pub(super) struct MemberChanges<'a> {
     context: &'a Context,
-    pub(super) administrator: &'a dyn Administrator,
+    pub(super) operator: &'a dyn ClusterOperator,
     pub(super) rejoin: Rejoin,
     /// The nodes that have to become members again.
     pub(super) absent: Vec<(usize, Absence)>,
@@ -97,13 +97,13 @@ pub(super) struct MemberChanges<'a> {
 }
 
 impl<'a> MemberChanges<'a> {
-    pub(super) fn new(context: &'a Context, administrator: &'a dyn Administrator) -> MemberChanges<'a> {
+    pub(super) fn new(context: &'a Context, operator: &'a dyn ClusterOperator) -> MemberChanges<'a> {
         MemberChanges {
             context,
-            administrator,
+            operator,
             rejoin: Rejoin {
                 fault: None,
-                as_learner: administrator.member_facts().has_learners,
+                as_learner: operator.member_facts().has_learners,
                 learning: LEARNING,
                 moves: false,
                 in_turn: false,
@@ -115,8 +115,8 @@ impl<'a> MemberChanges<'a> {
 
     /// Removes a node, with a single request unless it `retries`. `None` if it certainly was not removed.
     pub(super) async fn remove(&mut self, node: usize, retries: bool) -> Option<Absence> {
-        let administrator = self.administrator;
-        self.take_out(node, "removed", retries, || administrator.remove(node))
+        let operator = self.operator;
+        self.take_out(node, "removed", retries, || operator.change(Change::Remove(node)))
             .await
     }
 
@@ -142,7 +142,7 @@ impl<'a> MemberChanges<'a> {
         }
         let began = Instant::now();
         let deadline = match retries {
-            true => began + TIMEOUT + self.administrator.settling(),
+            true => began + TIMEOUT + self.operator.settling(),
             false => began,
         };
         match ask(deadline, change).await {
@@ -252,12 +252,12 @@ impl<'a> MemberChanges<'a> {
         self.may_wipe(node)?;
         if std::mem::take(&mut self.rejoin.moves) {
             let name = self.context.cluster.name(node);
-            match self.administrator.move_node(node) {
+            match self.operator.move_node(node) {
                 Ok(()) => self.evidence.note(format!("{name} has a new address")),
                 Err(why) => self.evidence.doubt(format!("{name} keeps its address: {why}")),
             }
         }
-        let must_wait = self.rejoin.in_turn || self.administrator.member_facts().starts_after_add;
+        let must_wait = self.rejoin.in_turn || self.operator.member_facts().starts_after_add;
         self.restart_as(
             if must_wait {
                 Absence::Parked
@@ -275,8 +275,8 @@ impl<'a> MemberChanges<'a> {
         let name = self.context.cluster.name(node);
         loop {
             let started = match then {
-                Absence::Parked => self.administrator.park(node),
-                _ => self.administrator.start_anew(node),
+                Absence::Parked => self.operator.park(node),
+                _ => self.operator.start_anew(node),
             };
             match started.await {
                 Ok(pid) => {
@@ -338,11 +338,13 @@ impl<'a> MemberChanges<'a> {
 
     /// A removed node must lose its data, and a member must keep it. So it must be certain which it is.
     async fn make_sure_of_removal(&mut self, node: usize, deadline: Instant) {
-        let administrator = self.administrator;
+        let operator = self.operator;
         if self.absence(node) == Some(Absence::Uncertain)
             && self.may_wipe(node).is_some()
             && self
-                .make(node, "removed", deadline, || administrator.remove(node))
+                .make(node, "removed", deadline, || {
+                    operator.change(Change::Remove(node))
+                })
                 .await
                 .is_some()
         {
@@ -352,11 +354,8 @@ impl<'a> MemberChanges<'a> {
 
     /// Takes the steps that a node still needs to become a voter. `None` if one of them fails.
     async fn add(&mut self, node: usize, deadline: Instant) -> Option<()> {
-        let (cluster, administrator) = (&self.context.cluster, self.administrator);
-        let (as_learner, starts_late) = (
-            self.rejoin.as_learner,
-            administrator.member_facts().starts_after_add,
-        );
+        let (cluster, operator) = (&self.context.cluster, self.operator);
+        let (as_learner, starts_late) = (self.rejoin.as_learner, operator.member_facts().starts_after_add);
         self.make_sure_of_removal(node, deadline).await;
         self.absence(node).filter(|&it| it != Absence::Uncertain)?;
         if self.absence(node)? == Absence::Removed {
@@ -366,19 +365,19 @@ impl<'a> MemberChanges<'a> {
             self.restart_as(Absence::Empty, node, deadline).await?;
         }
         if self.absence(node)? != Absence::Added {
-            if !starts_late && administrator.awaits_joining_nodes() {
+            if !starts_late && operator.awaits_joining_nodes() {
                 self.wait_for_start(node, deadline).await;
             }
             self.reach(Milestone::MemberJoining, node).await;
             match as_learner {
                 true => {
                     self.make(node, "added as a learner", deadline, || {
-                        administrator.add_learner(node)
+                        operator.change(Change::AddLearner(node))
                     })
                     .await?
                 }
                 false => {
-                    self.make(node, "added", deadline, || administrator.add(node))
+                    self.make(node, "added", deadline, || operator.change(Change::Add(node)))
                         .await?
                 }
             }
@@ -393,8 +392,10 @@ impl<'a> MemberChanges<'a> {
         if as_learner {
             self.reach(Milestone::LearnerAdded, node).await;
             tokio::time::sleep(self.rejoin.learning).await;
-            self.make(node, "promoted", deadline, || administrator.promote(node))
-                .await?;
+            self.make(node, "promoted", deadline, || {
+                operator.change(Change::Promote(node))
+            })
+            .await?;
         }
         self.absent.retain(|(absent, _)| *absent != node);
         cluster.corrupted.note_member(node);

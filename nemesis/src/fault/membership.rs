@@ -36,8 +36,8 @@ pub(super) const MEMBERSHIP: Builtin = Builtin {
     roles: &[FaultRole::Outage, FaultRole::Rejoin],
     // The leader can't be killed during a change that the cluster refuses because it has not settled.
     wait: |context, shape| {
-        let administrator = context.administrator.as_ref()?;
-        (shape.course == Course::KillLeader).then(|| administrator.settling())
+        let operator = context.operator.as_ref()?;
+        (shape.course == Course::KillLeader).then(|| operator.settling())
     },
     // In the shape `leader-killed`.
     crashes: true,
@@ -100,7 +100,7 @@ pub fn why_no_return(fault: &dyn Fault, shape: &str, nodes: usize, facts: Member
 
 /// How the victims are to come back. The error says why they can't.
 fn rejoin(hit: &Hit<'_>) -> Result<Rejoin, String> {
-    let (facts, moves) = (hit.administrator()?.member_facts(), hit.course() == Course::Move);
+    let (facts, moves) = (hit.operator()?.member_facts(), hit.course() == Course::Move);
     if let Some(why) = why_no_return(&MEMBERSHIP, hit.shape, hit.cluster.len(), facts) {
         return Err(why);
     }
@@ -131,7 +131,7 @@ fn rejoin(hit: &Hit<'_>) -> Result<Rejoin, String> {
 }
 
 async fn inject(hit: Hit<'_>) -> Injection {
-    let (cluster, mut changes) = (hit.cluster, MemberChanges::new(hit.context, hit.administrator()?));
+    let (cluster, mut changes) = (hit.cluster, MemberChanges::new(hit.context, hit.operator()?));
     changes.rejoin = rejoin(&hit)?;
     let mut victims = hit.victims.clone();
     if victims.len() == cluster.len() {
@@ -192,7 +192,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
     }
     if hit.course() == Course::Replace {
         changes
-            .add_all(Instant::now() + TIMEOUT + changes.administrator.settling())
+            .add_all(Instant::now() + TIMEOUT + changes.operator.settling())
             .await;
     }
     let MemberChanges {
@@ -206,8 +206,8 @@ async fn inject(hit: Hit<'_>) -> Injection {
 
 /// Leaves a removal that was lost as it is. In doubt it is completed, and the node is added again.
 async fn give_up(context: Context, node: usize, asked: Option<(String, u64)>, rejoin: Rejoin) -> Evidence {
-    if let Some(administrator) = context.administrator.as_deref() {
-        let mut changes = MemberChanges::new(&context, administrator);
+    if let Some(operator) = context.operator.as_deref() {
+        let mut changes = MemberChanges::new(&context, operator);
         if changes.see_removal_lost(node, asked).await {
             return changes.evidence;
         }
@@ -216,10 +216,10 @@ async fn give_up(context: Context, node: usize, asked: Option<(String, u64)>, re
 }
 
 async fn heal(context: Context, absent: Vec<(usize, Absence)>, rejoin: Rejoin) -> Evidence {
-    let Some(administrator) = context.administrator.as_deref() else {
+    let Some(operator) = context.operator.as_deref() else {
         return Evidence::default();
     };
-    let mut changes = MemberChanges::new(&context, administrator);
+    let mut changes = MemberChanges::new(&context, operator);
     (changes.absent, changes.rejoin) = (absent, rejoin);
     changes
         .add_all(Instant::now() + HEALING * changes.absent.len().max(1) as u32)
@@ -230,12 +230,12 @@ async fn heal(context: Context, absent: Vec<(usize, Absence)>, rejoin: Rejoin) -
 /// Adds back every node that the others don't list as a member, in case an old removal took effect late. Returns a
 /// description of what it did.
 pub async fn restore_members(context: &Context) -> Vec<String> {
-    let Some(administrator) = context.administrator.as_deref() else {
+    let Some(operator) = context.operator.as_deref() else {
         return Vec::new();
     };
     let began = Instant::now();
     let mut deadline = began + HEALING;
-    let (cluster, mut changes) = (&context.cluster, MemberChanges::new(context, administrator));
+    let (cluster, mut changes) = (&context.cluster, MemberChanges::new(context, operator));
     let all = cluster.names();
     while !cluster.lacks_member() {
         if let Some(missing) = missing(all, &context.observer.look().await) {

@@ -87,11 +87,11 @@ use std::sync::Arc;
 
 use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Settings;
-pub use partita_target::{BoxFuture, Capability, Changed, Maintenance, Status};
+pub use partita_target::{BoxFuture, Capability, Change, Changed, Maintenance, Status};
 
 #[doc(hidden)]
 pub use self::admin_interface::NO_REPLICA;
-pub use self::admin_interface::{Administrator, Rewinder};
+pub use self::admin_interface::{ClusterOperator, Rewinder};
 pub use self::facts::FaultFacts;
 pub(crate) use self::injection_context::counts_from_start;
 pub use self::injection_result::{Healed, Injected};
@@ -107,9 +107,6 @@ pub use self::roles::{is_built_in, possible, roles};
 pub(crate) use self::settings::named_group;
 pub use self::settings::{Allowed, Setting, check};
 use crate::cluster::Cluster;
-use crate::containers::Access;
-#[expect(deprecated, reason = "the old paths stay")]
-pub use crate::deprecated::{Need, Standing, not_over, obstacle, obstacle_to_all};
 pub use crate::failpoint::Failpoint;
 use crate::sandbox::NetworkKind;
 pub use crate::shape::{CLIENTS, Shape, ShapeFacts, common_shapes, split_role};
@@ -170,7 +167,7 @@ pub const ALL: &[&dyn Fault] = &[
 ];
 
 /// Asks the nodes for their state, for the nemesis.
-pub trait Observer: Send + Sync {
+pub trait ClusterObserver: Send + Sync {
     /// The last known role (`leader`, `follower`, ...) of each node, by name.
     fn roles(&self) -> BoxFuture<'_, BTreeMap<String, String>>;
 
@@ -180,7 +177,7 @@ pub trait Observer: Send + Sync {
     /// The current status of each node, in the order of the cluster; `None` for one that does not answer. Members are sorted.
     fn look(&self) -> BoxFuture<'_, Vec<Option<Status>>>;
 
-    /// The indexes of the nodes that were started in this role, such as `broker`. Unlike [`roles`](Observer::roles), it is fixed.
+    /// The indexes of the nodes that were started in this role, such as `broker`. Unlike [`roles`](ClusterObserver::roles), it is fixed.
     fn nodes_of_role(&self, role: &str) -> Vec<usize> {
         let _ = role;
         Vec::new()
@@ -201,16 +198,16 @@ pub struct Context {
     /// The nodes and the network.
     pub cluster: Arc<Cluster>,
     /// Asks the nodes for their state.
-    pub observer: Arc<dyn Observer>,
+    pub observer: Arc<dyn ClusterObserver>,
     /// Changes the cluster, if the target supports that.
-    pub administrator: Option<Arc<dyn Administrator>>,
+    pub operator: Option<Arc<dyn ClusterOperator>>,
 }
 
 impl Context {
     /// The fault of this name, which may be one of those that the user defined.
     pub(crate) fn find(&self, name: &str) -> Option<&'static dyn Fault> {
-        let own = self.administrator.as_ref();
-        find_with(own.map_or(&[], |administrator| administrator.faults()), name)
+        let own = self.operator.as_ref();
+        find_with(own.map_or(&[], |operator| operator.faults()), name)
     }
 }
 
@@ -244,16 +241,6 @@ const LENGTHS_MS: &[RangeInclusive<u64>] = &[100..=700, 1_000..=2_000, 2_000..=3
 /// A paused node may return long after the others have moved on.
 const PAUSES_MS: &[RangeInclusive<u64>] = &[100..=700, 1_000..=3_000, 4_000..=6_000];
 
-/// Declares methods that each state one fact, with that fact's default.
-macro_rules! single_facts {
-    ($(fn $name:ident(&self) -> $type:ty;)*) => {$(
-        #[doc = concat!("The older way to state [`FaultFacts::", stringify!($name), "`].")]
-        fn $name(&self) -> $type {
-            FaultFacts::default().$name
-        }
-    )*};
-}
-
 /// A kind of fault: it can be injected into a cluster, and healed.
 pub trait Fault: Sync {
     /// Its name, in kebab case.
@@ -266,40 +253,9 @@ pub trait Fault: Sync {
     fn shapes(&self) -> &'static [Shape];
 
     /// What it needs, and how it is planned. It is asked for repeatedly, so it should be cheap.
-    ///
-    /// The default collects them from the older methods that have the names of the fields, so those must not call it. If you implement
-    /// this method, Partita ignores them. A fault that wraps another should forward this one: only built-in faults answer both ways.
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "it serves those who implement the older methods"
-    )]
     fn facts(&self) -> FaultFacts {
         FaultFacts {
-            shapes_on_request: self.shapes_on_request(),
-            category: self.category(),
-            is_standard: self.is_standard(),
-            is_outage: self.is_outage(),
-            crash_rank: self.crash_rank(),
-            rewrites_files: self.rewrites_files(),
-            takes_failpoints: self.takes_failpoints(),
-            lengths_ms: self.lengths_ms(),
-            needs_disks: self.needs_disks(),
-            needs_strict_disks: self.needs_strict_disks(),
-            needs_connections: self.needs_connections(),
-            changes_clocks: self.bends_clocks(),
-            networks: self.networks(),
-            on_containers: self.on_containers(),
-            takes_grudges: self.takes_grudges(),
-            overlaps_itself: self.overlaps_itself(),
-            needs: self.needs(),
-            needs_maintenance: self.needs_maintenance(),
-            needs_other_program: self.needs_other_program(),
-            runs_twins: self.runs_twins(),
-            is_harsh: self.is_harsh(),
-            lasts: self.lasts(),
-            slows: self.slows(),
-            isolates: self.isolates(),
-            settings: self.settings(),
+            category: Category::by_name(self.name()),
             ..FaultFacts::default()
         }
     }
@@ -347,47 +303,6 @@ pub trait Fault: Sync {
     /// Its number identifies it within the run. Its seed decides everything that was not given, such as which node is `one`. Its
     /// settings must have passed [`check`].
     fn inject<'a>(&'a self, context: &'a Context, planned: &'a PlannedFault) -> BoxFuture<'a, Injected>;
-
-    single_facts! {
-        fn shapes_on_request(&self) -> &'static [Shape];
-        fn is_standard(&self) -> bool;
-        fn is_outage(&self) -> bool;
-        fn crash_rank(&self) -> u8;
-        fn rewrites_files(&self) -> bool;
-        fn takes_failpoints(&self) -> bool;
-        fn lengths_ms(&self) -> &'static [RangeInclusive<u64>];
-        fn needs_disks(&self) -> bool;
-        fn needs_strict_disks(&self) -> bool;
-        fn needs_connections(&self) -> bool;
-        fn networks(&self) -> &'static [NetworkKind];
-        fn on_containers(&self) -> Option<Access>;
-        fn takes_grudges(&self) -> bool;
-        fn overlaps_itself(&self) -> bool;
-        fn needs(&self) -> Option<Capability>;
-        fn needs_maintenance(&self) -> bool;
-        fn needs_other_program(&self) -> bool;
-        fn runs_twins(&self) -> bool;
-        fn is_harsh(&self) -> bool;
-        fn lasts(&self) -> bool;
-        fn slows(&self) -> bool;
-        fn isolates(&self) -> bool;
-        fn settings(&self) -> &'static [Setting];
-    }
-
-    /// The older way to state [`FaultFacts::changes_clocks`].
-    fn bends_clocks(&self) -> bool {
-        false
-    }
-
-    /// The older way to state [`FaultFacts::category`]. By default it is `Disk` if the fault needs disks, and else `Clock` if its name
-    /// begins with `clock-`.
-    #[expect(clippy::disallowed_methods, reason = "`facts` calls this method")]
-    fn category(&self) -> Category {
-        match self.needs_disks() {
-            true => Category::Disk,
-            false => Category::by_name(self.name()),
-        }
-    }
 }
 
 /// The shapes of a fault that are possible in a cluster of this size, with or without a leader.

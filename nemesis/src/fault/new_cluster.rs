@@ -145,7 +145,7 @@ async fn stands_alone(
 async fn grow(context: &Context, survivor: usize, others: Vec<usize>) -> Result<Evidence, String> {
     let procedure = Procedure::of(context)?;
     stands_alone(&procedure, survivor, HEALING).await?;
-    let mut changes = MemberChanges::new(context, procedure.administrator);
+    let mut changes = MemberChanges::new(context, procedure.operator);
     changes.rejoin.in_turn = true;
     changes.absent = others.iter().map(|&it| (it, Absence::Parked)).collect();
     changes

@@ -8,7 +8,7 @@ use partita_generator::possible_fault::FaultRole;
 use partita_target::ProcedureStep;
 use tokio::time::Instant;
 
-use super::admin_interface::{Administrator, Rewinder};
+use super::admin_interface::{ClusterOperator, Rewinder};
 use super::builtin_definition::Builtin;
 use super::injection_context::Hit;
 use super::kill::Killed;
@@ -33,7 +33,7 @@ pub(crate) async fn take_turn<'a>(context: &'a Context, fault: &dyn Fault) -> Op
     let loses_disk = roles.contains(&FaultRole::DiskLoss);
     let replaces_member = loses_disk
         && context
-            .administrator
+            .operator
             .as_ref()
             .is_some_and(|it| it.replaces_lost_disks());
     // The voters that a demotion leaves must neither be removed nor lose their data.
@@ -52,20 +52,20 @@ pub(crate) async fn take_turn<'a>(context: &'a Context, fault: &dyn Fault) -> Op
 
 pub(super) struct Procedure<'a> {
     pub(super) context: &'a Context,
-    pub(super) administrator: &'a dyn Administrator,
+    pub(super) operator: &'a dyn ClusterOperator,
     pub(super) rewinder: &'a dyn Rewinder,
 }
 
 impl<'a> Procedure<'a> {
     pub(super) fn of(context: &'a Context) -> Result<Procedure<'a>, String> {
         let both = context
-            .administrator
+            .operator
             .as_deref()
             .and_then(|it| Some((it, it.rewinder()?)));
-        let (administrator, rewinder) = both.ok_or("the target has no call for it")?;
+        let (operator, rewinder) = both.ok_or("the target has no call for it")?;
         Ok(Procedure {
             context,
-            administrator,
+            operator,
             rewinder,
         })
     }
@@ -116,7 +116,7 @@ impl<'a> Procedure<'a> {
             .wait(&self.context.cluster)
             .await;
         for &node in nodes {
-            patiently(|| self.administrator.park(node)).await?;
+            patiently(|| self.operator.park(node)).await?;
         }
         Ok(())
     }

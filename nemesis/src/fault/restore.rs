@@ -84,7 +84,7 @@ async fn replace_data(procedure: &Procedure<'_>, all: &[usize]) -> Result<(), St
     procedure.park(all).await?;
     for &node in all {
         patiently(|| async move {
-            procedure.administrator.park(node).await?;
+            procedure.operator.park(node).await?;
             procedure.run_on_files(ProcedureStep::Restore, node).await
         })
         .await?;

@@ -91,8 +91,8 @@ async fn outrun(context: &Context, snapshots: usize, limit: Duration) -> bool {
                 if seen.len() > snapshots {
                     break;
                 }
-                if let Some(administrator) = &context.administrator
-                    && administrator.truncate_log(leader).await
+                if let Some(operator) = &context.operator
+                    && operator.truncate_log(leader).await
                 {
                     break;
                 }

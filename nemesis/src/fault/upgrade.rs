@@ -3,7 +3,7 @@
 
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
-use super::{Administrator, Context, graceful_stop, kill};
+use super::{ClusterOperator, Context, graceful_stop, kill};
 use crate::fault_evidence::Evidence;
 
 pub(super) const UPGRADE: Builtin = Builtin {
@@ -18,8 +18,8 @@ pub(super) const UPGRADE: Builtin = Builtin {
 
 async fn inject(hit: Hit<'_>) -> Injection {
     let (context, cluster) = (hit.context, hit.cluster);
-    if let Some(administrator) = &context.administrator {
-        administrator.can_upgrade()?;
+    if let Some(operator) = &context.operator {
+        operator.can_upgrade()?;
     }
     let mut nodes = if can_mix_releases(context) {
         hit.running()?
@@ -41,8 +41,8 @@ async fn inject(hit: Hit<'_>) -> Injection {
 }
 
 async fn heal(context: Context, nodes: Vec<usize>) -> Evidence {
-    let allowed = match &context.administrator {
-        Some(administrator) => administrator.allow_downgrade().await,
+    let allowed = match &context.operator {
+        Some(operator) => operator.allow_downgrade().await,
         None => Ok(None),
     };
     match allowed {
@@ -73,8 +73,8 @@ async fn keep(context: &Context, upgraded: &[usize]) -> Evidence {
 }
 
 fn can_mix_releases(context: &Context) -> bool {
-    let administrator = context.administrator.as_deref();
-    administrator.is_none_or(Administrator::bears_mixed_programs)
+    let operator = context.operator.as_deref();
+    operator.is_none_or(ClusterOperator::bears_mixed_programs)
 }
 
 /// Restarts nodes with their other program, or with their own: one after another, or all at once if releases can't be

@@ -6,7 +6,6 @@ use futures_util::future::join_all;
 use partita_generator::faults::PlannedFault;
 use partita_target::{BoxFuture, CommandFault};
 
-use super::facts::older_methods;
 use super::injection_context::{ExplicitVictims, Hit, Injection};
 use super::{Category, Context, Fault, FaultFacts, Injected, Shape};
 use crate::cluster::Cluster;
@@ -41,8 +40,6 @@ impl Fault for CommandFault {
         }
     }
 
-    older_methods!();
-
     fn inject<'a>(&'a self, context: &'a Context, planned: &'a PlannedFault) -> BoxFuture<'a, Injected> {
         Box::pin(async move {
             let injection = inject(self, context, planned).await;
@@ -53,9 +50,9 @@ impl Fault for CommandFault {
 
 async fn inject(fault: &CommandFault, context: &Context, planned: &PlannedFault) -> Injection {
     let hit = Hit::aim(fault, None, ExplicitVictims::Node, context, planned).await?;
-    let (id, administrator) = (hit.id, context.administrator.as_ref());
+    let (id, operator) = (hit.id, context.operator.as_ref());
     let work = |&node: &usize| {
-        let commands = administrator?.commands(fault.name, node)?;
+        let commands = operator?.commands(fault.name, node)?;
         Some(move |cluster: &Cluster| cluster.inject_by_commands(id, node, commands))
     };
     let work: Option<Vec<_>> = hit.victims.iter().map(work).collect();

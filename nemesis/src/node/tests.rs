@@ -10,7 +10,7 @@ use partita_history::FaultOutcome;
 
 use super::*;
 use crate::cluster::Cluster;
-use crate::fault::{self, BoxFuture, Context, Injected, Observer, Status};
+use crate::fault::{self, BoxFuture, ClusterObserver, Context, Injected, Status};
 use crate::namespaces::NetnsThread;
 use crate::network::Network;
 use crate::sandbox::Sandbox;
@@ -32,7 +32,7 @@ impl Node for OverJson {
 
 struct AllAnswer;
 
-impl Observer for AllAnswer {
+impl ClusterObserver for AllAnswer {
     fn roles(&self) -> BoxFuture<'_, BTreeMap<String, String>> {
         Box::pin(async { BTreeMap::new() })
     }
@@ -50,7 +50,7 @@ fn context(cluster: Arc<Cluster>) -> Context {
     Context {
         cluster,
         observer: Arc::new(AllAnswer),
-        administrator: None,
+        operator: None,
     }
 }
 

@@ -18,8 +18,6 @@ use std::sync::OnceLock;
 pub use doctor::{Finding, NETWORK, probe};
 pub use search_path::SearchPath;
 
-#[expect(deprecated, reason = "the old paths stay")]
-pub use crate::deprecated::{Lab, Wishes};
 use crate::mark::Mark;
 use crate::namespaces::{self, Isolation, Refused, Side, Unsupported};
 pub use crate::network::shorten_tcp_backoff::TcpChoice;

@@ -16,8 +16,6 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use crate::cluster::Cluster;
-#[expect(deprecated, reason = "the old paths stay")]
-pub use crate::deprecated::{Conductor, clean_bill};
 use crate::event::Event;
 use crate::fault::{self, Context, Failpoint, Fault};
 
@@ -388,6 +386,8 @@ impl ScheduledFault {
             links: Vec::new(),
             effect: None,
             evidence: String::new(),
+            disk_losses: Vec::new(),
+            spans: Vec::new(),
         }
     }
 }

@@ -133,7 +133,7 @@ async fn power_cuts(fixture: &Fixture) {
 /// Comes last, because the disks stay strict.
 async fn strict_power_cuts(fixture: &Fixture) {
     println!("  strict power cuts");
-    fixture.cluster().make_disks_strict();
+    fixture.cluster().make_disks_strict(None);
     fixture
         .heal(fixture.inject("power-cut", "all", 900, 1).await)
         .await;

@@ -10,7 +10,7 @@ use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Value;
 use partita_history::FaultOutcome;
 use partita_nemesis::disk;
-use partita_nemesis::fault::{self, BoxFuture, Context, Injected, Observer, Status};
+use partita_nemesis::fault::{self, BoxFuture, ClusterObserver, Context, Injected, Status};
 use partita_nemesis::sandbox::Sandbox;
 use partita_nemesis::{Cluster, CommandSpec, Endpoint, Link, PortRole};
 use partita_skip::wait_limit;
@@ -61,7 +61,7 @@ pub(crate) struct StubObserver {
     source: Option<IpAddr>,
 }
 
-impl Observer for StubObserver {
+impl ClusterObserver for StubObserver {
     fn roles(&self) -> BoxFuture<'_, BTreeMap<String, String>> {
         let leader = self.leader.lock().unwrap().clone();
         let role = |node: &String| {
@@ -157,12 +157,12 @@ impl Fixture {
             addresses,
             source,
         });
-        let observer: Arc<dyn Observer> = Arc::clone(&stub_observer) as _;
+        let observer: Arc<dyn ClusterObserver> = Arc::clone(&stub_observer) as _;
         let fixture = Fixture {
             context: Context {
                 cluster,
                 observer,
-                administrator: None,
+                operator: None,
             },
             stub_observer,
             tokens: 0,

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Settings;
 use partita_history::{FaultOutcome, FaultPhase, FaultValue};
-use partita_nemesis::fault::{BoxFuture, Observer, Status};
+use partita_nemesis::fault::{BoxFuture, ClusterObserver, Status};
 use partita_nemesis::schedule::{self, Nemesis, verify_healed};
 use partita_skip::wait_limit;
 
@@ -157,7 +157,7 @@ pub(crate) async fn dropped_schedule(fixture: &Fixture) {
 /// Knows nothing and panics when asked for the second time.
 struct PanickingObserver(AtomicBool);
 
-impl Observer for PanickingObserver {
+impl ClusterObserver for PanickingObserver {
     fn roles(&self) -> BoxFuture<'_, BTreeMap<String, String>> {
         assert!(!self.0.swap(true, Relaxed), "this panic is part of the test");
         Box::pin(async { BTreeMap::new() })

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use partita_history::FaultOutcome;
 use partita_nemesis::CommandSpec;
-use partita_nemesis::fault::{Administrator, BoxFuture, Changed};
+use partita_nemesis::fault::{BoxFuture, Change, Changed, ClusterOperator};
 use partita_nemesis::schedule::verify_healed;
 
 use crate::fixture::{Fixture, NODES};
@@ -59,30 +59,18 @@ pub(crate) async fn with_downgrade(fixture: &Fixture, run_dir: &Path) {
     verify_healed(cluster).await.unwrap();
 }
 
-/// The administrator of a target with restricted upgrades. It has no other calls.
+/// The operator of a target with restricted upgrades. It has no other calls.
 struct Strict {
     can_upgrade: bool,
 }
 
-impl Administrator for Strict {
-    fn add(&self, _: usize) -> BoxFuture<'_, Changed> {
-        unreachable!("no fault asks for it")
-    }
-
-    fn remove(&self, _: usize) -> BoxFuture<'_, Changed> {
+impl ClusterOperator for Strict {
+    fn change(&self, _: Change) -> BoxFuture<'_, Changed> {
         unreachable!("no fault asks for it")
     }
 
     fn settling(&self) -> Duration {
         Duration::ZERO
-    }
-
-    fn transfer(&self, _: Option<usize>) -> BoxFuture<'_, Changed> {
-        unreachable!("no fault asks for it")
-    }
-
-    fn snapshot(&self, _: usize) -> BoxFuture<'_, Changed> {
-        unreachable!("no fault asks for it")
     }
 
     fn can_upgrade(&self) -> Result<(), String> {
@@ -111,13 +99,13 @@ impl Administrator for Strict {
 pub(crate) async fn without_downgrade(fixture: &mut Fixture) {
     println!("  upgrades without a downgrade");
     let own = programs(fixture);
-    fixture.context.administrator = Some(Arc::new(Strict { can_upgrade: false }));
+    fixture.context.operator = Some(Arc::new(Strict { can_upgrade: false }));
     let refused = fixture.inject("upgrade", "one", 100, 1).await;
     assert_eq!(refused.outcome, FaultOutcome::Skipped);
     assert_eq!(refused.evidence, "it skips a release");
     assert_eq!(programs(fixture), own);
 
-    fixture.context.administrator = Some(Arc::new(Strict { can_upgrade: true }));
+    fixture.context.operator = Some(Arc::new(Strict { can_upgrade: true }));
     let injected = took(fixture, "upgrade", "one", 101).await;
     assert_eq!(injected.nodes.len(), NODES, "it bears no mixed releases");
     let other = programs(fixture);

@@ -48,11 +48,7 @@ impl<'r> Context<'r> {
     }
 
     fn has_lost(&self, fault: &FaultEvent) -> bool {
-        self.run
-            .history
-            .disk_losses(fault)
-            .iter()
-            .any(|loss| !loss.is_empty())
+        fault.value.disk_losses.iter().any(|loss| !loss.is_empty())
     }
 
     /// The faults that were confirmed between an operation and the culprit's end, on the node of `on`.
@@ -113,13 +109,7 @@ impl<'r> Context<'r> {
 
     /// A fault, and what it made disks lose: first the disk of the node that answered `first`.
     fn hit(&self, fault: &'r FaultEvent, order: Option<Order>, first: OpId) -> Vec<Claim<'r>> {
-        let mut losses = Vec::from_iter(
-            self.run
-                .history
-                .disk_losses(fault)
-                .iter()
-                .filter(|loss| !loss.is_empty()),
-        );
+        let mut losses = Vec::from_iter(fault.value.disk_losses.iter().filter(|loss| !loss.is_empty()));
         losses.sort_by_key(|loss| Some(loss.node.as_str()) != self.operation(first).node);
         let losses = losses.into_iter().take(DISKS_MAX).map(Claim::DiskLost);
         [Claim::Hit {

@@ -336,7 +336,7 @@ impl Sheet<'_> {
                 clock(fault.time, 3)
             );
         }
-        for loss in run.history.disk_losses(fault).iter().filter(|it| !it.is_empty()) {
+        for loss in fault.value.disk_losses.iter().filter(|it| !it.is_empty()) {
             text += &format!("; on the disk of {}, {loss}", loss.node);
         }
         self.rows.push(Row::new(at_us, Kind::Fault, nodes, &text));

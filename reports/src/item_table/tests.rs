@@ -1,6 +1,6 @@
 //! Small histories in which something is wrong with some items, and all is well with others.
 
-use partita_checker::{Analysis, Model, Options, Verdict, check_with_findings};
+use partita_checker::{Analysis, Check, Model, Options, Verdict};
 use partita_history::jsonl;
 
 use super::*;
@@ -223,7 +223,7 @@ fn the_object_without_a_key_lists_only_its_own_items() {
         ..Run::default()
     };
     let (model, options) = (Model::by_name("set").unwrap(), Options::default());
-    let (check, findings) = check_with_findings(&run.history, model, &options, &|| false).unwrap();
+    let (check, _, findings) = Check::new(&run.history, model, &options).run(&|| false).unwrap();
     let report = Report::new(&run, std::slice::from_ref(&findings));
     let rows = check
         .anomalies

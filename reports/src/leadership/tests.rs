@@ -36,6 +36,8 @@ fn fault(f: &str, nodes: &[&str], links: &[&str], from: u64, to: u64) -> [FaultE
                 ..FaultEffect::default()
             }),
             evidence: String::new(),
+            disk_losses: Vec::new(),
+            spans: Vec::new(),
         },
     })
 }

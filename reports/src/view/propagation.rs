@@ -237,9 +237,9 @@ mod tests {
             ..Run::default()
         };
         let model = Model::by_name(model).unwrap();
-        let (check, findings) =
-            partita_checker::check_with_findings(&run.history, model, &Options::default(), &|| false)
-                .unwrap();
+        let (check, _, findings) = partita_checker::Check::new(&run.history, model, &Options::default())
+            .run(&|| false)
+            .unwrap();
         run.summary.checks.push(check);
         let faults = br#"{"process":"nemesis","type":"fault","f":"partition","time":4000000000,"value":{"phase":"injected","outcome":"took","started":4000000000}}
 {"process":"nemesis","type":"fault","f":"partition","time":6000000000,"value":{"phase":"healed","outcome":"took"}}

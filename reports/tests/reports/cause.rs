@@ -24,7 +24,7 @@ fn run_with(faults: &[(&str, &str)], hits: &[Value], cause: Option<Value>) -> Wr
         (fault.f, fault.index, fault.time) = ((*name).into(), id, 1_000_000);
         let value = json!({"id": id, "phase": "injected", "outcome": "took", "what": "n2", "nodes": ["n2"], "effect": {"nodes_were": were}});
         fault.value = serde_json::from_value(value).unwrap();
-        partita_history::jsonl::write_fault(&mut lines, &fault, &[]).unwrap();
+        partita_history::jsonl::write(&mut lines, &partita_history::Event::Fault(fault)).unwrap();
     }
     fs::write(run.directory.join("faults.jsonl"), lines).unwrap();
     let hits = String::from_iter(hits.iter().map(|it| format!("{it}\n")));

@@ -1,6 +1,6 @@
 //! The times and the order of things on the page, from small stored histories.
 
-use partita_checker::{Analysis, Model, Options, Verdict, check_with_findings};
+use partita_checker::{Analysis, Check, Model, Options, Verdict};
 use partita_history::{Call, History, jsonl};
 use partita_reports::run::LOAD_ENDED;
 use partita_reports::{Report, Run};
@@ -41,10 +41,12 @@ fn phase(f: &str, phase: &str, [from, to]: [u64; 2], cut: &Value, spans: &[Value
 fn page(calls: Vec<Call>, faults: &[String], change: impl FnOnce(&mut Run)) -> Value {
     let mut history = History::from_calls(calls).unwrap();
     if !faults.is_empty() {
-        history.take_faults_of(jsonl::read(faults.concat().as_bytes(), false).unwrap());
+        history.faults = jsonl::read(faults.concat().as_bytes(), false).unwrap().faults;
     }
     let model = Model::by_name("register").unwrap();
-    let (analysis, findings) = check_with_findings(&history, model, &Options::default(), &|| false).unwrap();
+    let (analysis, _, findings) = Check::new(&history, model, &Options::default())
+        .run(&|| false)
+        .unwrap();
     let mut run = Run::of_history("history".as_ref(), history, analysis, String::new(), Vec::new());
     run.summary.nodes = ["n1", "n2", "n3"].map(String::from).into();
     change(&mut run);

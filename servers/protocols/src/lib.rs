@@ -32,7 +32,6 @@ pub mod codec;
 mod common;
 pub mod config;
 pub mod defect;
-mod deprecated;
 #[doc(hidden)]
 pub mod described;
 pub mod durable;
@@ -54,7 +53,6 @@ pub mod zab;
 pub use codec::{Decode, DecodeError, Encode};
 pub use config::{Config, ConfigError, NodeId};
 pub use defect::Defect;
-pub use deprecated::*;
 pub use facts::{Facts, Serves};
 pub use invariant::{Invariant, Observed};
 pub use protocol::{

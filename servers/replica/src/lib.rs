@@ -18,7 +18,6 @@
 
 mod api;
 mod applied_checksums;
-mod deprecated;
 mod driver;
 mod event;
 pub mod fuzzing;
@@ -33,6 +32,5 @@ mod trace;
 mod transport;
 mod wal;
 
-pub use deprecated::*;
 pub use options::NodeOptions;
 pub use run::run;

@@ -20,7 +20,7 @@
 //! | `cluster` | nodes with their disks and clocks, and the network |
 //! | `simulation` | the loop, with clients, the operator, fault injection, and a [`FaultRecord`] for each phase of a fault |
 //! | `scenario`, `minimize`, `seed_search` | a stored [`Scenario`], how to [`minimize()`] it, and [`find_failure`] |
-//! | `registry` | the built-in protocols: [`Simulator`], [`simulate_kind`] |
+//! | `registry` | the built-in protocols: [`Simulator`], [`simulate_for_report`] |
 //! | `replay_real_steps` | [`Repeat`] checks the same invariants on the steps of real processes |
 //!
 //! **Invariant.** A crash drops the core, and keeps the synced writes and some prefix of the others. An event of an
@@ -28,7 +28,6 @@
 
 mod baseline_conditions;
 mod cluster;
-mod deprecated;
 mod event;
 mod event_queue;
 mod fingerprint;
@@ -47,12 +46,11 @@ mod simulation;
 mod trace;
 
 pub use baseline_conditions::Stress;
-pub use deprecated::*;
 pub use invariants::{Invariant, Observed};
 pub use load::{ClientEvent, ClientEventKind, ClientRequest, ClientResponse, Lists, Load, Registers};
 pub use minimize::{Run, minimize};
 pub use options::Options;
-pub use registry::{Simulator, simulate_for_report, simulate_kind};
+pub use registry::{Simulator, simulate_for_report};
 pub use replay_real_steps::{Repeat, repeat};
 pub use run_result::{Counts, Report, Violation};
 pub use scenario::Scenario;

@@ -42,19 +42,8 @@ impl Simulator {
     }
 }
 
-/// Runs a built-in protocol like [`simulate_with`]. If the run is traced, also returns the phases of its faults in order.
-pub fn simulate_kind(
-    protocol: ProtocolKind,
-    seed: u64,
-    options: &Options,
-    overrides: Overrides,
-) -> (Recorded, Vec<FaultRecord>) {
-    let (recorded, faults, _) = simulate_for_report(protocol, seed, options, overrides);
-    (recorded, faults)
-}
-
-/// Like [`simulate_kind`]. If the run is traced, also returns the kinds of its messages, by their numbers.
-#[doc(hidden)]
+/// Runs a built-in protocol like [`simulate_with`]. If the run is traced, also returns the phases of its faults in order, and the
+/// kinds of its messages by their numbers.
 pub fn simulate_for_report(
     protocol: ProtocolKind,
     seed: u64,

@@ -5,7 +5,7 @@ use std::convert::Infallible;
 use partita_protocols::{Defect, NodeId, ProtocolKind, raft::Raft};
 use partita_simulator::schedule::{Entry, Fault, Schedule};
 use partita_simulator::{
-    Options, Overrides, Phase, Recorded, Scenario, minimize, simulate_kind, simulate_with,
+    Options, Overrides, Phase, Recorded, Scenario, minimize, simulate_for_report, simulate_with,
 };
 
 fn run(seed: u64, options: &Options, overrides: Overrides) -> Result<Recorded, Infallible> {
@@ -199,7 +199,7 @@ fn a_fault_is_healed_when_its_effect_ends() {
         faulty_ms: 6_000,
         ..Options::default()
     };
-    let (recorded, records) = simulate_kind(ProtocolKind::Raft, 1, &options, overrides);
+    let (recorded, records, _) = simulate_for_report(ProtocolKind::Raft, 1, &options, overrides);
     assert_eq!(recorded.report.violation, None);
     for (number, (fault, at_ms, _, expected)) in cases.iter().enumerate() {
         let mut own = records.iter().filter(|record| record.number == number);

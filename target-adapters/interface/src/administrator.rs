@@ -22,6 +22,12 @@ pub enum Capability {
 pub enum Change {
     /// Make this node a member. It is running, and was started with [`Start::Joining`](crate::Start::Joining).
     Add(usize),
+    /// Like `Add`, but without a vote, if the target [has learners](crate::MemberFacts::has_learners).
+    AddLearner(usize),
+    /// Give this learner its vote.
+    Promote(usize),
+    /// Make this voter a learner, if the target [can](crate::MemberFacts::can_demote).
+    Demote(usize),
     /// Remove this member.
     Remove(usize),
     /// Make the leader hand over, to this node if one is given.
@@ -56,28 +62,9 @@ pub enum Changed {
 
 /// Changes a cluster as its operator would.
 pub trait Administrator: Send + Sync {
-    /// Makes a change, at the right node. Returns when it is done, or at the timeout.
+    /// Makes a change, at the right node. Returns when it is done, or at the timeout. A change for which the system has no call
+    /// is `Rejected`.
     fn change(&self, change: Change) -> BoxFuture<'_, Changed>;
-
-    /// Adds a node as a member without a vote, if the target [has learners](crate::MemberFacts::has_learners).
-    #[doc(hidden)]
-    fn add_learner(&self, node: usize) -> BoxFuture<'_, Changed> {
-        self.change(Change::Add(node))
-    }
-
-    /// Gives such a member its vote.
-    #[doc(hidden)]
-    fn promote(&self, node: usize) -> BoxFuture<'_, Changed> {
-        let _ = node;
-        Box::pin(async { Changed::Done })
-    }
-
-    /// Takes the vote of a member, if the target [can](crate::MemberFacts::can_demote).
-    #[doc(hidden)]
-    fn demote(&self, node: usize) -> BoxFuture<'_, Changed> {
-        let _ = node;
-        Box::pin(async { Changed::Rejected("the target has no call for it".into()) })
-    }
 
     /// Does what an operator can to make the leader drop the entries that its log has now. Returns whether it should have none left.
     #[doc(hidden)]

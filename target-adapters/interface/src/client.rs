@@ -99,10 +99,6 @@ impl Completion {
     /// violation, so the run does not pass.
     pub const NO_RESULT: &str = Cause::NoResult.words();
 
-    /// Like [`NO_RESULT`](Completion::NO_RESULT), for a response that may simply mean "no value". It keeps a run from passing
-    /// only if the function never returns a value.
-    pub const NO_RESULT_YET: &str = Cause::NoResultYet.words();
-
     /// The start of the error of an operation whose reply has no status of HTTP, and is not listed in the definition.
     #[doc(hidden)]
     pub const UNLISTED: &str = "a reply that the definition does not list";

@@ -118,13 +118,12 @@
 
 mod administrator;
 mod client;
-mod cluster_options;
 mod command_fault;
-mod deprecated;
 mod diagnostics;
 #[doc(hidden)]
 pub mod keys;
 mod node_role;
+mod options;
 #[doc(hidden)]
 pub mod padding;
 #[doc(hidden)]
@@ -148,13 +147,12 @@ pub use administrator::{Administrator, Capability, Change, Changed, Maintenance}
 #[doc(hidden)]
 pub use client::RECOVER;
 pub use client::{Client, ClientOptions, Completion, Reads, Request};
-pub use cluster_options::{ClusterOptions, LatencyDistribution};
 pub use command_fault::{CommandFault, FaultCommands};
-pub use deprecated::*;
 pub use diagnostics::Remark;
 #[doc(hidden)]
 pub use node_role::Restart;
 pub use node_role::Role;
+pub use options::{LatencyDistribution, Options};
 pub use partita_history::{Outcome, Value};
 #[doc(hidden)]
 pub use procedures::{ProcedureCommands, ProcedureFacts, ProcedureStep, StepCommand, StepPlace};
@@ -168,7 +166,7 @@ pub use relay::{Sent, Step, Wake};
 pub use status_observer::{ByGroup, Contents, Replica, ReplicaItem, of_only_group};
 pub use status_observer::{Checksum, Observer, Status};
 pub use target::{
-    ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, Options, ProcessEnv, Program, RunDefaults, Start, Target,
+    ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, ProcessEnv, Program, RunDefaults, Start, Target,
 };
 pub use target_facts::TargetFacts;
 #[doc(hidden)]

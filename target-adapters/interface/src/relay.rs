@@ -12,7 +12,7 @@ pub trait Relay: Send + Sync {
     /// Takes the standard input and output of a node, given by its index, each time that it is started.
     fn started(&self, node: usize, input: ChildStdin, output: ChildStdout);
 
-    /// How many messages each node has got from its peers. They are counted if the run [has twins](crate::ClusterOptions::has_twins).
+    /// How many messages each node has got from its peers. They are counted if the run [has twins](crate::Options::has_twins).
     fn messages_heard(&self) -> Vec<u64>;
 
     /// Takes the standard input and output of a second copy of a node, and gives it the node's past input while nobody hears
@@ -37,7 +37,7 @@ pub trait Relay: Send + Sync {
         false
     }
 
-    /// In [virtual time](crate::ClusterOptions::virtual_time) a relay has no thread. This reads what the `active` nodes have
+    /// In [virtual time](crate::Options::virtual_time) a relay has no thread. This reads what the `active` nodes have
     /// written, and carries the messages that are due. The relay calls `wake` when it needs another step before the next is.
     #[doc(hidden)]
     fn step(&self, _active: &[usize], _wake: &Wake) -> Step {

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, SocketAddr};
+use std::net::IpAddr;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::{
-    Administrator, BoxFuture, Capability, Client, ClientError, ClientOptions, ClusterOptions, CommandFault,
-    Compatibility, FaultCommands, MessageNetwork, Node, Observer, Relay, Remark, Role, TargetFacts,
+    Administrator, BoxFuture, Client, ClientError, ClientOptions, Compatibility, FaultCommands,
+    MessageNetwork, Node, Observer, Options, Relay, Remark, TargetFacts,
 };
 
 /// How long a start or a recovery may take if the target does not say.
@@ -18,16 +18,6 @@ pub const DEFAULT_LIMIT: Duration = Duration::from_secs(30);
 
 /// How many nodes a cluster has if neither the user nor the target says.
 pub const DEFAULT_NODES: usize = 5;
-
-/// Declares methods that each state one fact, with that fact's default.
-macro_rules! single_facts {
-    ($(fn $name:ident(&self) -> $type:ty;)*) => {$(
-        #[doc = concat!("The older way to state [`TargetFacts::", stringify!($name), "`].")]
-        fn $name(&self) -> $type {
-            TargetFacts::default().$name
-        }
-    )*};
-}
 
 /// A system under test.
 pub trait Target: Send + Sync {
@@ -38,56 +28,15 @@ pub trait Target: Send + Sync {
     fn summary(&self) -> &'static str;
 
     /// What the system promises, needs and can do. It is asked for repeatedly, so it should be cheap.
-    ///
-    /// The default collects them from the older methods that have the names of the fields, so those must not call it. If you implement
-    /// this method, Partita ignores them. A target that wraps another should forward this one: only built-in targets answer both ways.
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "it serves those who implement the older methods"
-    )]
     fn facts(&self) -> TargetFacts<'_> {
-        TargetFacts {
-            is_ours: self.is_ours(),
-            package: self.package(),
-            relays_messages: self.relays_messages(),
-            has_leader: self.has_leader(),
-            has_one_leader_a_term: self.has_one_leader_a_term(),
-            logs_one_leader_a_term: Some(self.logs_one_leader_a_term()),
-            serves_all_objects: self.serves_all_objects(),
-            reads_locally: self.reads_locally(),
-            isolations: self.isolations(),
-            usual_nodes: self.usual_nodes(),
-            roles: self.roles(),
-            works_alone: self.works_alone(),
-            run_defaults: self.run_defaults(),
-            image: self.image(),
-            is_durable: self.is_durable(),
-            needs_own_addresses: self.needs_own_addresses(),
-            start_limit: self.start_limit(),
-            recovery_limit: self.recovery_limit(),
-            convergence_limit: Some(self.convergence_limit()),
-            definition: self.definition(),
-            variants: self.variants(),
-            attached: self.attached(),
-            can_be_attached: self.can_be_attached(),
-            faults: self.faults(),
-            administers: self.administers(),
-            is_maintained: self.is_maintained(),
-            ends_when_removed: self.ends_when_removed(),
-            ..TargetFacts::default()
-        }
+        TargetFacts::default()
     }
 
     /// A new instance for one cluster, if the target keeps state per cluster. Registered targets are shared by all clusters of
     /// a process, so they must keep none.
-    fn for_cluster(&self) -> Option<Arc<dyn Target>> {
-        None
-    }
-
-    /// Like [`for_cluster`](Target::for_cluster), for a target that needs these options. Runs call this one.
-    fn for_cluster_with(&self, options: &ClusterOptions) -> Option<Arc<dyn Target>> {
+    fn for_cluster(&self, options: &Options) -> Option<Arc<dyn Target>> {
         let _ = options;
-        self.for_cluster()
+        None
     }
 
     /// Starts the relay of a target that [has one](TargetFacts::relays_messages), before its nodes, observer and clients.
@@ -109,13 +58,9 @@ pub trait Target: Send + Sync {
     }
 
     /// The [defaults for a run](TargetFacts::run_defaults), if they depend on the type of the objects that clients use.
-    #[expect(
-        clippy::disallowed_methods,
-        reason = "an older method may call this one, and `facts` calls all of those"
-    )]
     fn run_defaults_for(&self, object: &str) -> RunDefaults {
         let _ = object;
-        self.run_defaults()
+        self.facts().run_defaults
     }
 
     /// Finds the program of the nodes, and its version.
@@ -257,46 +202,6 @@ pub trait Target: Send + Sync {
         let _ = (cluster, timeout);
         Ok(None)
     }
-
-    single_facts! {
-        fn is_ours(&self) -> bool;
-        fn package(&self) -> Option<&'static str>;
-        fn relays_messages(&self) -> bool;
-        fn has_leader(&self) -> bool;
-        fn has_one_leader_a_term(&self) -> bool;
-        fn serves_all_objects(&self) -> bool;
-        fn reads_locally(&self) -> bool;
-        fn isolations(&self) -> &'static [&'static str];
-        fn usual_nodes(&self) -> usize;
-        fn roles(&self) -> &'static [Role];
-        fn works_alone(&self) -> bool;
-        fn run_defaults(&self) -> RunDefaults;
-        fn image(&self) -> Option<&str>;
-        fn is_durable(&self) -> bool;
-        fn needs_own_addresses(&self) -> bool;
-        fn start_limit(&self) -> Duration;
-        fn recovery_limit(&self) -> Duration;
-        fn definition(&self) -> Option<&str>;
-        fn variants(&self) -> &[(String, String)];
-        fn attached(&self) -> &[(String, SocketAddr)];
-        fn can_be_attached(&self) -> bool;
-        fn faults(&self) -> &'static [CommandFault];
-        fn administers(&self) -> &'static [Capability];
-        fn is_maintained(&self) -> bool;
-        fn ends_when_removed(&self) -> bool;
-    }
-
-    /// The older way to state `logs_one_leader_a_term` of [`TargetFacts`].
-    #[expect(clippy::disallowed_methods, reason = "`facts` calls this method")]
-    fn logs_one_leader_a_term(&self) -> bool {
-        self.has_one_leader_a_term()
-    }
-
-    /// The older way to state `convergence_limit` of [`TargetFacts`].
-    #[expect(clippy::disallowed_methods, reason = "`facts` calls this method")]
-    fn convergence_limit(&self) -> Duration {
-        self.recovery_limit()
-    }
 }
 
 /// The target of one cluster: see [`Target::for_cluster`].
@@ -309,15 +214,9 @@ pub enum ClusterTarget {
 }
 
 impl ClusterTarget {
-    /// The target for a new cluster.
-    pub fn new(target: &'static dyn Target) -> ClusterTarget {
-        let own = target.for_cluster();
-        own.map_or(ClusterTarget::Shared(target), ClusterTarget::Own)
-    }
-
     /// The target for a new cluster with these options.
-    pub fn with(target: &'static dyn Target, options: &ClusterOptions) -> ClusterTarget {
-        let own = target.for_cluster_with(options);
+    pub fn new(target: &'static dyn Target, options: &Options) -> ClusterTarget {
+        let own = target.for_cluster(options);
         own.map_or(ClusterTarget::Shared(target), ClusterTarget::Own)
     }
 }
@@ -330,33 +229,6 @@ impl Deref for ClusterTarget {
             ClusterTarget::Shared(target) => *target,
             ClusterTarget::Own(target) => &**target,
         }
-    }
-}
-
-/// Options of the command line that concern the target.
-#[derive(Clone, Debug, Default)]
-pub struct Options {
-    /// Partita's own program, which contains our own servers and the targets' helper processes.
-    pub own_program: PathBuf,
-    /// The program to run as a node, instead of the one found.
-    pub binary: Option<PathBuf>,
-    /// The deliberate bug to switch on, for our own servers.
-    pub defect: Option<String>,
-    /// Log entries between snapshots, for our own servers.
-    pub snapshot_entries: Option<u64>,
-    /// Whether leaders answer reads while they hold a lease, for our own servers.
-    pub lease_reads: bool,
-    /// The file in which nodes record their steps, for our own servers.
-    pub steps: Option<PathBuf>,
-    /// The isolation level that clients ask for, if the target has any.
-    pub isolation: Option<String>,
-}
-
-impl Options {
-    /// The start of a command line that runs the [`helper`](Target::helper) of the named target. Append its arguments.
-    pub fn helper(&self, target: &str) -> Vec<String> {
-        let program = self.own_program.display().to_string();
-        vec![program, "helper".into(), target.into()]
     }
 }
 

@@ -93,7 +93,12 @@ impl DefinedAdministrator {
         let mut doubt = None;
         let changed = loop {
             let about = match change {
-                Change::Add(node) | Change::Remove(node) | Change::Snapshot(node) => node,
+                Change::Add(node)
+                | Change::AddLearner(node)
+                | Change::Promote(node)
+                | Change::Demote(node)
+                | Change::Remove(node)
+                | Change::Snapshot(node) => node,
                 Change::Transfer(Some(to)) => to,
                 Change::Transfer(None) if leader == Some(after(at)) => after(after(at)),
                 Change::Transfer(None) => after(at),
@@ -204,13 +209,18 @@ impl Administrator for DefinedAdministrator {
         let changes = &self.target.definition.changes;
         let how = match change {
             Change::Add(node) => return Box::pin(self.join(node, &changes.add)),
+            Change::AddLearner(node) => return Box::pin(self.join(node, &changes.add_learner)),
+            Change::Promote(_) => &changes.promote,
+            Change::Demote(_) => &changes.demote,
             Change::Remove(_) => &changes.remove,
             Change::Transfer(_) => &changes.transfer,
             Change::Snapshot(_) => &changes.snapshot,
         };
         Box::pin(async move {
             let changed = match change {
-                Change::Remove(node) => self.make_in_all_groups(node, change, how).await,
+                Change::Promote(node) | Change::Demote(node) | Change::Remove(node) => {
+                    self.make_in_all_groups(node, change, how).await
+                }
                 _ => self.make(&self.target, change, how, None).await.0,
             };
             if let (Change::Remove(node), Changed::Done) = (change, &changed) {
@@ -218,20 +228,6 @@ impl Administrator for DefinedAdministrator {
             }
             changed
         })
-    }
-
-    fn add_learner(&self, node: usize) -> BoxFuture<'_, Changed> {
-        Box::pin(self.join(node, &self.target.definition.changes.add_learner))
-    }
-
-    fn promote(&self, node: usize) -> BoxFuture<'_, Changed> {
-        let how = &self.target.definition.changes.promote;
-        Box::pin(self.make_in_all_groups(node, Change::Add(node), how))
-    }
-
-    fn demote(&self, node: usize) -> BoxFuture<'_, Changed> {
-        let how = &self.target.definition.changes.demote;
-        Box::pin(self.make_in_all_groups(node, Change::Remove(node), how))
     }
 
     fn transfer_from(&self, leader: usize, to: Option<usize>) -> BoxFuture<'_, (Changed, Option<usize>)> {

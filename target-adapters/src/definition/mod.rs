@@ -83,8 +83,8 @@ use crate::client_skeleton::Driver;
 use crate::constant_methods_macro::facts;
 use crate::drop_root::AS_USER;
 use crate::{
-    Administrator, BoxFuture, Client, ClientError, ClientOptions, ClusterOptions, Compatibility,
-    FaultCommands, Node, Observer, Options, ProcessEnv, Program, Remark, Role, Start, Target, lock,
+    Administrator, BoxFuture, Client, ClientError, ClientOptions, Compatibility, FaultCommands, Node,
+    Observer, Options, ProcessEnv, Program, Remark, Role, Start, Target, lock,
 };
 
 /// A target that a file defines. Clones share their state.
@@ -360,7 +360,7 @@ impl Target for DefinedTarget {
             .map_or(&[], |(_, functions)| functions)
     }
 
-    fn for_cluster_with(&self, options: &ClusterOptions) -> Option<Arc<dyn Target>> {
+    fn for_cluster(&self, options: &Options) -> Option<Arc<dyn Target>> {
         let shipped_role = |(at, role): (usize, &RoleSpec)| {
             let target = role.target?;
             let nodes = Role::members(self.definition.placeholders.roles, at, usize::MAX);

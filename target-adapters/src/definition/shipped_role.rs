@@ -14,10 +14,7 @@ use partita_target::Url;
 
 use super::validated::RoleSpec;
 use crate::redis_sentinel::single::Redis;
-use crate::{
-    ALL, ClusterOptions, ClusterTarget, Node, Observer, Options, Program, Role, SHIPPED, Shipped, Start,
-    Target,
-};
+use crate::{ALL, ClusterTarget, Node, Observer, Options, Program, Role, SHIPPED, Shipped, Start, Target};
 
 /// The target of this name, which may have a variant, for so many nodes.
 pub(super) fn target(named: &str, nodes: usize) -> Result<&'static dyn Target, String> {
@@ -98,17 +95,16 @@ pub(super) struct ShippedRole {
 }
 
 impl ShippedRole {
-    pub(super) fn new(
-        target: &'static dyn Target,
-        nodes: Range<usize>,
-        whole: &ClusterOptions,
-    ) -> ShippedRole {
-        let mut options = ClusterOptions::default();
-        (options.directory, options.own_program) = (whole.directory.clone(), whole.own_program.clone());
+    pub(super) fn new(target: &'static dyn Target, nodes: Range<usize>, whole: &Options) -> ShippedRole {
+        let options = Options {
+            directory: whole.directory.clone(),
+            own_program: whole.own_program.clone(),
+            ..Options::default()
+        };
         ShippedRole {
             // An SQL database would only get the tables of our workloads, whose names could be those of the application's.
             is_formed: AtomicBool::new(!target.facts().isolations.is_empty()),
-            target: ClusterTarget::with(target, &options),
+            target: ClusterTarget::new(target, &options),
             nodes,
             program: OnceLock::new(),
         }

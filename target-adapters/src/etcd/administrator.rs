@@ -321,22 +321,15 @@ impl Administrator for EtcdAdministrator {
             let deadline = Instant::now() + self.timeout;
             let made = match change {
                 Change::Add(node) => self.add(node, false, deadline).await,
+                Change::AddLearner(node) => self.add(node, true, deadline).await,
+                Change::Promote(node) => self.make_voter(node, deadline).await,
+                Change::Demote(_) => Err(Changed::Rejected("etcd has no call for it".into())),
                 Change::Remove(node) => self.remove(node, deadline).await,
                 Change::Transfer(to) => self.transfer(to, deadline).await,
                 Change::Snapshot(node) => self.snapshot(node, deadline).await,
             };
             made.err().unwrap_or(Changed::Done)
         })
-    }
-
-    fn add_learner(&self, node: usize) -> BoxFuture<'_, Changed> {
-        let added = self.add(node, true, Instant::now() + self.timeout);
-        Box::pin(async { added.await.err().unwrap_or(Changed::Done) })
-    }
-
-    fn promote(&self, node: usize) -> BoxFuture<'_, Changed> {
-        let promoted = self.make_voter(node, Instant::now() + self.timeout);
-        Box::pin(async { promoted.await.err().unwrap_or(Changed::Done) })
     }
 
     /// etcd has no call for that, so this adds more entries than it keeps.

@@ -18,20 +18,20 @@ use super::members::{Member, member_at};
 use crate::server_launcher_common::{Arguments, exit_code, invalid, log, not_started, process};
 use crate::{Options, http};
 
-const LOG_PREFIX: &str = "partita join-etcd";
+const LOG_PREFIX: &str = "partita helper etcd";
 /// How often the others are asked, and how long each may take to answer.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// A node of etcd, and the cluster that it belongs to.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Joining {
+pub(super) struct Joining {
     /// All nodes, itself included: their names, and where their peers find them (`http://10.0.0.1:2380`).
-    pub nodes: Vec<(String, String)>,
+    pub(super) nodes: Vec<(String, String)>,
     /// The name of the node that is to join.
-    pub name: String,
+    pub(super) name: String,
     /// etcd's data directory.
-    pub data: PathBuf,
+    pub(super) data: PathBuf,
 }
 
 /// Parses the arguments of the helper process: the reverse of [`Joining::command`]. The rest is etcd's own command.
@@ -74,7 +74,7 @@ impl Joining {
     ///
     /// # Errors
     /// When etcd can't be started.
-    pub async fn run(&self, command: Vec<String>) -> io::Result<u8> {
+    pub(super) async fn run(&self, command: Vec<String>) -> io::Result<u8> {
         if self.is_member() {
             // etcd reads the members from its log and ignores those in the command.
             let command = with_members(command, self.nodes.iter(), "existing");

@@ -184,7 +184,10 @@ mod tests {
 
     impl OneNode {
         async fn start(etcd: &Path) -> OneNode {
-            let (target, data) = (ClusterTarget::new(&LEASED), tempfile::tempdir().unwrap());
+            let (target, data) = (
+                ClusterTarget::new(&LEASED, &Default::default()),
+                tempfile::tempdir().unwrap(),
+            );
             let peer = free_address();
             let cluster = [Node {
                 peer_listen: peer,

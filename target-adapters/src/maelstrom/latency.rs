@@ -11,7 +11,7 @@ use rand_chacha::ChaCha8Rng;
 use tokio::time::Instant;
 
 use super::message::Party;
-use crate::{ClusterOptions, LatencyDistribution};
+use crate::{LatencyDistribution, Options};
 
 /// How finely lateness is measured, in microseconds.
 const RESOLUTION_US: u128 = 100;
@@ -39,7 +39,7 @@ pub(super) struct Latency {
 }
 
 impl Latency {
-    pub(super) fn new(options: &ClusterOptions) -> Latency {
+    pub(super) fn new(options: &Options) -> Latency {
         Latency {
             mean: options.latency,
             distribution: options.latency_distribution,
@@ -128,10 +128,12 @@ mod tests {
     const LINK: (Party, Party) = (Party::Node(0), Party::Node(1));
 
     fn latency(distribution: LatencyDistribution, seed: u64) -> Latency {
-        let mut options = ClusterOptions::default();
-        (options.latency, options.latency_distribution, options.seed) =
-            (Duration::from_millis(100), distribution, seed);
-        Latency::new(&options)
+        Latency::new(&Options {
+            latency: Duration::from_millis(100),
+            latency_distribution: distribution,
+            seed,
+            ..Options::default()
+        })
     }
 
     #[test]

@@ -35,7 +35,7 @@ use super::read_effects::ReadEffects;
 use super::services::{self, Services};
 use super::storms::Storms;
 use super::twins::Twins;
-use crate::{ClusterOptions, MessageCounts, MessageNetwork, MessageStats, Node, TwinStatus};
+use crate::{MessageCounts, MessageNetwork, MessageStats, Node, Options, TwinStatus};
 
 /// How often logs are written, and nodes that are starting are looked at.
 const TICK: Duration = Duration::from_millis(100);
@@ -99,7 +99,7 @@ impl Router {
     /// `setup` is the body of a request that each node gets after `init`.
     pub(super) fn new(
         cluster: &[Node],
-        options: &ClusterOptions,
+        options: &Options,
         setup: Option<&Json>,
         network: Arc<dyn MessageNetwork>,
         remarks: &Arc<Diagnostics>,

@@ -18,7 +18,7 @@ use super::diagnostics::Diagnostics;
 use super::message::Message;
 use super::router::{BUFFER_BYTES, Command, Router};
 use crate::{
-    BoxFuture, CLIENT_NAMES, ClusterOptions, MessageNetwork, MessageStats, Node, Observer, Relay, Status,
+    BoxFuture, CLIENT_NAMES, MessageNetwork, MessageStats, Node, Observer, Options, Relay, Status,
     TwinStatus, lock,
 };
 
@@ -57,7 +57,7 @@ impl MaelstromRelay {
     /// Starts the thread. `setup` is the body of a request that each node gets after `init`.
     pub(super) fn start(
         cluster: &[Node],
-        options: &ClusterOptions,
+        options: &Options,
         setup: Option<&Json>,
         network: Arc<dyn MessageNetwork>,
         remarks: &Arc<Diagnostics>,

@@ -48,7 +48,9 @@ impl Administrator for NatsAdministrator {
                     changed
                 }
                 Change::Transfer(to) => self.step_down(to).await,
-                Change::Snapshot(_) => Changed::Rejected("NATS has no call for it".into()),
+                Change::AddLearner(_) | Change::Promote(_) | Change::Demote(_) | Change::Snapshot(_) => {
+                    Changed::Rejected("NATS has no call for it".into())
+                }
             }
         })
     }

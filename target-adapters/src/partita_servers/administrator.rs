@@ -54,6 +54,9 @@ impl PartitaAdministrator {
             Change::Remove(node) => AdminRequest::RemoveMember { node: name(node) },
             Change::Transfer(to) => AdminRequest::Transfer { to: to.map(name) },
             Change::Snapshot(_) => AdminRequest::Snapshot,
+            Change::AddLearner(_) | Change::Promote(_) | Change::Demote(_) => {
+                return Changed::Rejected("our servers have no learners".into());
+            }
         };
         let deadline = Instant::now() + self.timeout;
         let mut at = match change {
@@ -108,7 +111,7 @@ fn is_already_done(change: Change, message: &str) -> bool {
     match change {
         Change::Add(_) => message.ends_with("is a member already"),
         Change::Remove(_) => message.ends_with("is no member"),
-        Change::Transfer(_) | Change::Snapshot(_) => false,
+        _ => false,
     }
 }
 

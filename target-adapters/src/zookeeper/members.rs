@@ -108,9 +108,7 @@ impl Administrator for Reconfigurer {
                 }
                 changed
             }),
-            Change::Transfer(_) | Change::Snapshot(_) => {
-                Box::pin(async { Changed::Rejected("the target has no such call".into()) })
-            }
+            _ => Box::pin(async { Changed::Rejected("the target has no such call".into()) }),
         }
     }
 }

@@ -8,8 +8,6 @@ use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use serde::{Deserialize, Serialize};
 
-#[expect(deprecated, reason = "the old paths stay")]
-pub use crate::deprecated::{hits_all, hits_leader, schedule};
 use crate::settings::Settings;
 use crate::{Random, random};
 

@@ -10,7 +10,6 @@
 //! run goes on, and `hunt` for each run. `failpoints` aims faults at crash points. `possible_fault` is what
 //! `hunt` and `failpoints` know about a fault. A `milestone` is a moment that a fault waits for.
 
-mod deprecated;
 #[doc(hidden)]
 pub mod failpoints;
 pub mod faults;

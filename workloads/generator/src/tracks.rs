@@ -9,8 +9,6 @@ use std::ops::RangeInclusive;
 
 use rand::RngExt;
 
-#[expect(deprecated, reason = "the old path stays")]
-pub use crate::deprecated::schedule_tracks as schedule;
 use crate::faults::{FaultKind, HitsLeader, PlannedFault, Rounds, SEED_SPARE_BITS, When};
 use crate::random;
 use crate::settings::Settings;

@@ -10,7 +10,6 @@ use super::missing_lines::{self, MissingLines};
 use super::outcome_words;
 use super::unread::{Place, Unread};
 use super::{Columns, Functions, Options, ReadError, kafka_fields};
-use crate::fault_span::FaultDetails;
 use crate::history::final_marks::is_final_read;
 use crate::history::{Record, Storable};
 use crate::{Event, EventType, FaultEvent, History, Row, Value, object};
@@ -329,15 +328,8 @@ impl Builder {
     ///
     /// # Errors
     /// As [`Builder::add_op`].
-    pub(super) fn add_fault(
-        &mut self,
-        index: Option<u64>,
-        fault: FaultEvent,
-        details: FaultDetails,
-    ) -> Result<(), String> {
+    pub(super) fn add_fault(&mut self, index: Option<u64>, fault: FaultEvent) -> Result<(), String> {
         self.last_index = self.next_index(index)?;
-        self.history.set_disk_losses(&fault, details.disk_losses);
-        self.history.set_fault_spans(&fault, details.spans);
         self.add(Event::Fault(fault))
     }
 

@@ -15,7 +15,6 @@ use value_buffer::Slot;
 use super::byte_reader::RelativeError;
 use super::history_builder::{Builder, TRANSACTION, is_nemesis, is_remark, is_the_nemesis, is_transaction};
 use super::kafka_fields;
-use crate::fault_span::FaultDetails;
 use crate::history::Record;
 use crate::{EventType, FaultEvent, FaultValue, Value};
 
@@ -30,11 +29,13 @@ pub(super) enum Parsed<'a> {
         others: &'a [(String, Value)],
     },
     /// An event of unknown type from a named process.
-    Remark { name: &'a str, kind: &'a str },
+    Remark {
+        name: &'a str,
+        kind: &'a str,
+    },
     Fault {
         index: Option<u64>,
         fault: FaultEvent,
-        details: FaultDetails,
     },
     /// An event of a process that is not a client, with its function.
     Other(Option<&'a str>),
@@ -81,11 +82,7 @@ impl Parsed<'_> {
                 builder.add_op(index, record)
             }
             Parsed::Remark { name, kind } => builder.add_remark(name, kind),
-            Parsed::Fault {
-                index,
-                fault,
-                details,
-            } => builder.add_fault(index, fault, details),
+            Parsed::Fault { index, fault } => builder.add_fault(index, fault),
             Parsed::Note => {
                 builder.remarks += 1;
                 builder.add_other()
@@ -215,8 +212,7 @@ impl Reader {
                 Ok(Parsed::Other(seen.f.then_some(self.fields.f.as_str())))
             }
             (Process::Named | Process::Nemesis, Kind::Fault) => {
-                let line: FaultLine<FaultValue> = serde_json::from_slice(text).map_err(mistake)?;
-                let more: FaultLine<FaultDetails> = serde_json::from_slice(text).map_err(mistake)?;
+                let line: FaultLine = serde_json::from_slice(text).map_err(mistake)?;
                 Ok(Parsed::Fault {
                     index,
                     fault: FaultEvent {
@@ -225,7 +221,6 @@ impl Reader {
                         f: line.f,
                         value: line.value,
                     },
-                    details: more.value,
                 })
             }
         }
@@ -281,9 +276,9 @@ impl Fields {
 
 /// The details of a fault, which are read in a second pass: faults are rare.
 #[derive(Deserialize)]
-struct FaultLine<V> {
+struct FaultLine {
     f: String,
-    value: V,
+    value: FaultValue,
 }
 
 fn somewhere(message: String) -> RelativeError {

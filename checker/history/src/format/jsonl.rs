@@ -20,9 +20,7 @@ use super::json::Reader;
 use super::json_splitter::{is_comment, without_comments};
 use super::parallel_read_ahead::Blocks;
 use super::{Format, Options, jepsen_json, records};
-use crate::disk_loss::DiskLoss;
-use crate::fault_span::FaultDetails;
-use crate::{Event, FaultEvent, FaultValue, History};
+use crate::{Event, FaultValue, History};
 
 pub use super::{LINE_BYTES_MAX, ReadError};
 
@@ -115,47 +113,19 @@ fn read_with(mut input: &mut dyn BufRead, options: &Options) -> Result<History, 
 pub fn write(mut output: impl Write, event: &Event) -> io::Result<()> {
     match event {
         Event::Op(event) => serde_json::to_writer(&mut output, event)?,
-        Event::Fault(event) => return write_fault(output, event, &[]),
+        Event::Fault(event) => {
+            let line = FaultLine {
+                index: event.index,
+                time: event.time,
+                process: "nemesis",
+                kind: "fault",
+                f: &event.f,
+                value: &event.value,
+            };
+            serde_json::to_writer(&mut output, &line)?
+        }
         Event::Other => return Ok(()),
     }
-    output.write_all(b"\n")
-}
-
-/// Writes a phase of a fault as one line, with what the disks lost in it.
-///
-/// # Errors
-/// Those of `output`.
-#[doc(hidden)]
-pub fn write_fault(output: impl Write, event: &FaultEvent, disk_losses: &[DiskLoss]) -> io::Result<()> {
-    let details = FaultDetails {
-        disk_losses: disk_losses.to_vec(),
-        ..FaultDetails::default()
-    };
-    write_fault_with(output, event, &details)
-}
-
-/// The same, with all its details.
-///
-/// # Errors
-/// Those of `output`.
-#[doc(hidden)]
-pub fn write_fault_with(
-    mut output: impl Write,
-    event: &FaultEvent,
-    details: &FaultDetails,
-) -> io::Result<()> {
-    let line = FaultLine {
-        index: event.index,
-        time: event.time,
-        process: "nemesis",
-        kind: "fault",
-        f: &event.f,
-        value: WithDetails {
-            value: &event.value,
-            details,
-        },
-    };
-    serde_json::to_writer(&mut output, &line)?;
     output.write_all(b"\n")
 }
 
@@ -167,15 +137,7 @@ struct FaultLine<'a> {
     #[serde(rename = "type")]
     kind: &'a str,
     f: &'a str,
-    value: WithDetails<'a>,
-}
-
-#[derive(Serialize)]
-struct WithDetails<'a> {
-    #[serde(flatten)]
     value: &'a FaultValue,
-    #[serde(flatten)]
-    details: &'a FaultDetails,
 }
 
 #[cfg(test)]
@@ -252,6 +214,8 @@ mod tests {
                     ..Default::default()
                 }),
                 evidence: "2 of 2 probes were lost".into(),
+                disk_losses: Vec::new(),
+                spans: Vec::new(),
             },
         });
         let mut line = Vec::new();

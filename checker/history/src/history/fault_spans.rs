@@ -1,8 +1,8 @@
 //! The [spans](crate::fault_span) of the faults in a history.
 
 use super::History;
+use crate::FaultEvent;
 use crate::fault_span::{FaultSpan, FaultSpans, Injection};
-use crate::{FaultEvent, FaultPhase};
 
 impl History {
     /// The faults that were applied, in the order of their injections. Those that were skipped are left out.
@@ -21,18 +21,17 @@ impl History {
     #[doc(hidden)]
     pub fn fault_spans(&self, injected: &FaultEvent) -> FaultSpans {
         let value = &injected.value;
-        let recorded = |phase| self.spans.get(&(value.id, phase)).into_iter().flatten().cloned();
-        let mut later = recorded(FaultPhase::Healed);
+        let healed = self.injection(injected).healed;
+        let mut later = healed.into_iter().flat_map(|it| it.value.spans.clone());
         let own = later.next();
         let is_recorded = own.is_some();
         let by_events = || {
-            let healed = self.injection(injected).healed;
             let cut = value.effect.iter().flat_map(|it| it.cut.clone());
             (cut.collect(), healed.map(FaultEvent::between))
         };
         let (links, lifted) = own.map_or_else(by_events, |it| (it.links, it.lifted));
         FaultSpans {
-            first: recorded(FaultPhase::Injected).collect(),
+            first: value.spans.clone(),
             main: FaultSpan {
                 nodes: value.nodes.clone(),
                 links,
@@ -41,14 +40,6 @@ impl History {
             },
             again: later.collect(),
             is_recorded,
-        }
-    }
-
-    /// Records the spans that ended in this phase of a fault.
-    #[doc(hidden)]
-    pub fn set_fault_spans(&mut self, fault: &FaultEvent, spans: Vec<FaultSpan>) {
-        if !spans.is_empty() {
-            self.spans.insert((fault.value.id, fault.value.phase), spans);
         }
     }
 }

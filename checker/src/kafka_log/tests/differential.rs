@@ -6,11 +6,12 @@ use partita_history::{Event, EventType, History, OpEvent, Outcome, Value};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
+use super::analyse;
 use crate::Anomaly;
 use crate::interruption::Interruption;
 use crate::kafka_log::claim::{Claim, Handled, Link};
+use crate::kafka_log::find;
 use crate::kafka_log::index::Index;
-use crate::kafka_log::{analyse, find};
 use crate::tests::claims::mentions;
 use crate::verdict::{EdgeKind, Verdict};
 

@@ -6,6 +6,46 @@ use partita_history::format::{self, Options};
 use partita_history::{Call, History, Value};
 
 use super::*;
+use crate::collector::CheckedKind;
+use crate::verdict::Anomaly;
+
+/// All that was found in a history, with more examples than a verdict has.
+#[derive(Debug)]
+struct LogAnalysis<'h> {
+    verdict: Verdict,
+    reason: String,
+    errors: Vec<Errors>,
+    worst_lag: Option<lag::Lag<'h>>,
+}
+
+/// The anomalies of one kind.
+#[derive(Debug)]
+struct Errors {
+    name: &'static str,
+    count: usize,
+    is_allowed: bool,
+    examples: Vec<Anomaly>,
+}
+
+fn analyse(history: &History) -> Result<LogAnalysis<'_>, InputError> {
+    let index = Index::new(history, &Interruption::never())?;
+    let (found, messages) = find(&index, &Interruption::never())?;
+    let found = words::told(&index, &found);
+    let is_allowed = |kind: Kind| kind.is_allowed(index.has_subscribers);
+    let errors = found.groups().iter().map(|group| Errors {
+        name: group.kind.name(),
+        count: group.count,
+        is_allowed: is_allowed(group.kind),
+        examples: found.examples(|kind| kind == group.kind).cloned().collect(),
+    });
+    let (verdict, reason) = verdict(&index, &found.counts(is_allowed), &messages);
+    Ok(LogAnalysis {
+        verdict,
+        reason,
+        errors: errors.collect(),
+        worst_lag: lag::worst(&index),
+    })
+}
 
 /// One operation after the other, a line each: `client outcome f result`. The argument follows from the result.
 fn history(lines: &str) -> History {

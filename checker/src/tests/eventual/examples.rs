@@ -338,14 +338,16 @@ fn a_history_that_is_not_linearizable_says_whether_anything_was_lost() {
         ),
     ] {
         let history = history(text);
-        let mut analysis = check(model, &history);
-        eventual::add_loss(&mut analysis, &history, &Options::default());
+        let options = Options::default();
+        let check = crate::Check {
+            wants_permanent_loss: true,
+            ..crate::Check::new(&history, Model::by_name(model).unwrap(), &options)
+        };
+        let (analysis, _, findings) = check.run(&|| false).unwrap();
         assert_eq!(analysis.anomalies[0].name, first, "{text}");
         let said = eventual::loss_sentence(&analysis).unwrap();
         assert!(said.starts_with(sentence), "{text}: {said}");
-        let once = analysis.clone();
-        eventual::add_loss(&mut analysis, &history, &Options::default());
-        assert_eq!(analysis, once);
+        assert_eq!(findings.permanent_loss.as_deref(), Some(said));
     }
 }
 

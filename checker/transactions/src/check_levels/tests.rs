@@ -17,7 +17,7 @@ use super::LevelChecker;
 use crate::Level::{self, *};
 use crate::budget::Budget;
 use crate::version_order::{Guide, Method};
-use crate::{AnomalyKind, Holds, Objects, Options, explain_cycle, verify_with};
+use crate::{AnomalyKind, Holds, Objects, Options, explain_cycle, verify};
 
 const METHODS: [Method; 4] = [
     Method::Mending(Guide::Nothing),
@@ -67,7 +67,7 @@ fn answers(
         None => {
             checker.note(level, Holds::Yes);
             if let Some(order) = checker.serial_order() {
-                verify_with(history, &options, &order).unwrap();
+                verify(history, &options, &order).unwrap();
             }
             vec![(level, true)]
         }

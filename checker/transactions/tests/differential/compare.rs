@@ -53,7 +53,7 @@ pub(crate) fn compare_on(
     };
     let report = check(&history, &options, &|| false).map_err(|error| format!("seed {seed}: {error}"))?;
     if let Some(order) = &report.order {
-        verify(&history, objects, options.consistency, order)
+        verify(&history, &options, order)
             .map_err(|error| format!("seed {seed}: {error}\n{}\n{order:?}", shown(&history)))?;
         tally.proofs += 1;
     }

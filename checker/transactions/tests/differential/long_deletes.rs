@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use partita_history::{Call, History, Value};
-use partita_transactions::{Holds, Level, Objects, Options, Report, check, verify_with};
+use partita_transactions::{Holds, Level, Objects, Options, Report, check, verify};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -74,7 +74,7 @@ fn checked(calls: Vec<Call>, consistency: Level) -> Report {
     };
     let report = check(&history, &options, &|| false).unwrap();
     if report.verdict == Holds::Yes && consistency.implies(Level::Serializable) {
-        verify_with(&history, &options, report.order.as_ref().unwrap()).unwrap();
+        verify(&history, &options, report.order.as_ref().unwrap()).unwrap();
     }
     report
 }

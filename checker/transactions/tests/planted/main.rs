@@ -8,9 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use partita_history::History;
 use partita_transactions::Level::{self, *};
-use partita_transactions::{
-    Holds, Objects, Options, Report, check, check_strong_session_causal, verify_with,
-};
+use partita_transactions::{Holds, Objects, Options, Report, check, check_strong_session_causal, verify};
 use store::{Planted, Shape, history};
 
 const REGISTERS: Shape = Shape {
@@ -43,7 +41,7 @@ fn assert_evidence(history: &History, options: &Options, report: &Report) {
     }
     assert!(report.anomalies.iter().all(|anomaly| anomaly.story.len() < 5_000));
     if report.verdict == Holds::Yes && options.consistency.implies(Serializable) {
-        verify_with(history, options, report.order.as_ref().unwrap()).unwrap();
+        verify(history, options, report.order.as_ref().unwrap()).unwrap();
     }
 }
 

@@ -32,8 +32,10 @@ impl Target for OwnStore {
         }
     }
 
-    fn reads_locally(&self) -> bool {
-        true
+    fn facts(&self) -> TargetFacts<'_> {
+        let mut facts = TargetFacts::default();
+        facts.reads_locally = true;
+        facts
     }
 
     fn locate(&self, options: &Options) -> Result<Program, String> {

@@ -23,7 +23,7 @@ pub(in crate::cli) struct Arguments {
     /// Protocol to simulate, or `maelstrom` for a node of your own
     pub(super) protocol: String,
     /// For `maelstrom`: the program of your node
-    #[arg(long, alias = "bin", value_name = "FILE", conflicts_with_all = [
+    #[arg(long, value_name = "FILE", conflicts_with_all = [
         "scenario", "spares", "calm", "lease_reads", "clock_drift", "jumps_under_leases", "defect", "minimize", "trace", "svg",
     ])]
     pub(super) binary: Option<PathBuf>,
@@ -56,7 +56,7 @@ pub(in crate::cli) struct Arguments {
     #[arg(long)]
     pub(super) spares: Option<usize>,
     /// Number of clients that work at the same time
-    #[arg(long = "concurrency", alias = "clients")]
+    #[arg(long = "concurrency")]
     pub(super) clients: Option<usize>,
     /// How long faults occur, on the clock of the run; in a short run they follow each other faster
     #[arg(long, value_parser = units::duration)]
@@ -99,7 +99,7 @@ pub(in crate::cli) struct Arguments {
     #[arg(long)]
     pub(super) jobs: Option<NonZeroUsize>,
     /// Start no further seed after this time
-    #[arg(long = "time-budget", alias = "time-limit", value_name = "TIME", value_parser = units::duration)]
+    #[arg(long = "time-budget", value_name = "TIME", value_parser = units::duration)]
     pub(super) time_limit: Option<Duration>,
     /// Print one JSON object on standard output, and nothing else
     #[arg(long)]

@@ -154,7 +154,7 @@ mod tests {
     #[test]
     fn a_violation_is_printed_with_the_command_that_repeats_it() {
         let arguments = arguments(
-            "simulate raft --nodes 3 --spares 0 --clients 2 --faulty 2s --calm 1500ms --lease-reads true \
+            "simulate raft --nodes 3 --spares 0 --concurrency 2 --faulty 2s --calm 1500ms --lease-reads true \
              --clock-drift 20 --jumps-under-leases --defect stale-reads --workload set",
         );
         let found = [(7, violation())];

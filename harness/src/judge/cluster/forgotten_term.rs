@@ -162,8 +162,9 @@ mod tests {
         assert_eq!(find(&falling, &history("100000000 read x 1")), None);
         let stuck = r#"{"time":1,"process":"nemesis","type":"fault","f":"stuck-fsync","value":{"phase":"injected","nodes":["n1"]}}"#;
         let mut under_fault = history(WRITE);
-        under_fault
-            .take_faults_of(partita_history::jsonl::read(format!("{stuck}\n").as_bytes(), false).unwrap());
+        under_fault.faults = partita_history::jsonl::read(format!("{stuck}\n").as_bytes(), false)
+            .unwrap()
+            .faults;
         assert_eq!(find(&falling, &under_fault), None);
         falling.header.may_forget_term = true;
         assert_eq!(find(&falling, &history(WRITE)), None);

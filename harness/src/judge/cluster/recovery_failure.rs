@@ -112,17 +112,17 @@ impl RecoveryFailure {
 
 /// What these nodes (all, if there are none) lost under the last fault that cut their power and began by this time: clauses that
 /// each begin with a semicolon. Empty if that was nothing. `named` is a fault that the reader was just told of.
-pub(crate) fn last_losses(
-    history: &History,
+pub(crate) fn last_losses<'h>(
+    history: &'h History,
     nodes: &[String],
     by: u64,
     named: Option<&FaultEvent>,
 ) -> String {
-    let of_nodes = |fault: &FaultEvent| {
-        let losses = history.disk_losses(fault).iter();
+    let of_nodes = |fault: &'h FaultEvent| {
+        let losses = fault.value.disk_losses.iter();
         losses.filter(|loss| nodes.is_empty() || nodes.contains(&loss.node))
     };
-    let is_cut = |fault: &&FaultEvent| fault.value.started <= by && of_nodes(fault).next().is_some();
+    let is_cut = |fault: &&'h FaultEvent| fault.value.started <= by && of_nodes(fault).next().is_some();
     let Some(last) = history.faults.iter().rfind(is_cut) else {
         return String::new();
     };

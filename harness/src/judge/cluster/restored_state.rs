@@ -232,7 +232,9 @@ mod tests {
         let mut history = history(&format!("10 append x 1, 30 append x 2, {reads}"));
         let value = serde_json::json!({"phase": "healed", "outcome": outcome, "started": 49});
         let event = serde_json::json!({"time": 61, "process": "nemesis", "type": "fault", "f": fault, "value": value});
-        history.take_faults_of(partita_history::jsonl::read(format!("{event}\n").as_bytes(), false).unwrap());
+        history.faults = partita_history::jsonl::read(format!("{event}\n").as_bytes(), false)
+            .unwrap()
+            .faults;
         check(rewinds, &history).unwrap().0.told()
     }
 

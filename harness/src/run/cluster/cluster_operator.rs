@@ -6,11 +6,11 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, bail};
-use partita_nemesis::fault::{Administrator, Rewinder};
+use partita_nemesis::fault::{ClusterOperator, Rewinder};
 use partita_nemesis::{Cluster, CommandSpec};
 use partita_target::MemberFacts;
 use partita_targets::{
-    self as targets, BoxFuture, Capability, Change, Changed, ClusterTarget, CommandFault, Compatibility,
+    Administrator, BoxFuture, Capability, Change, Changed, ClusterTarget, CommandFault, Compatibility,
     Downgrade, FaultCommands, Maintenance, Node, Program, Start,
 };
 
@@ -161,7 +161,7 @@ impl Launcher {
     }
 
     /// `None` if the target has no calls for changes.
-    fn administrator(&self) -> anyhow::Result<Option<Arc<dyn targets::Administrator>>> {
+    fn administrator(&self) -> anyhow::Result<Option<Arc<dyn Administrator>>> {
         let made = self
             .target
             .administrator(&lock(&self.current_nodes), CHANGE_TIMEOUT);
@@ -198,7 +198,7 @@ pub(super) fn start_in_turn(
 /// The operator of a cluster.
 pub(crate) struct Operator {
     /// It is replaced when a node moves.
-    administrator: Mutex<Option<Arc<dyn targets::Administrator>>>,
+    administrator: Mutex<Option<Arc<dyn Administrator>>>,
     may_truncate_logs: bool,
     pub(super) cluster: Arc<Cluster>,
     pub(super) launcher: Arc<Launcher>,
@@ -227,25 +227,16 @@ impl Operator {
         })
     }
 
-    fn administrator(&self) -> Option<Arc<dyn targets::Administrator>> {
+    fn administrator(&self) -> Option<Arc<dyn Administrator>> {
         lock(&self.administrator).clone()
     }
 
     /// Makes a change through the target's administrator.
-    fn ask(
-        &self,
-        call: impl for<'a> FnOnce(&'a dyn targets::Administrator) -> BoxFuture<'a, Changed> + Send + 'static,
-    ) -> BoxFuture<'_, Changed> {
-        Box::pin(async move {
-            match self.administrator() {
-                Some(administrator) => call(&*administrator).await,
-                None => Changed::Rejected("the target has no such call".into()),
-            }
-        })
-    }
-
-    fn change(&self, change: Change) -> BoxFuture<'_, Changed> {
-        self.ask(move |it| it.change(change))
+    async fn ask(&self, change: Change) -> Changed {
+        match self.administrator() {
+            Some(administrator) => administrator.change(change).await,
+            None => Changed::Rejected("the target has no such call".into()),
+        }
     }
 
     /// Removes a node. Its program may then end by itself, if the target's programs do.
@@ -253,7 +244,7 @@ impl Operator {
         if self.launcher.target.facts().ends_when_removed {
             self.cluster.excuse(node, Some("it was removed from the cluster"));
         }
-        let changed = self.change(Change::Remove(node)).await;
+        let changed = self.ask(Change::Remove(node)).await;
         match changed {
             Changed::Done | Changed::Unknown(_) => drop(lock(&self.perhaps_removed).insert(node)),
             // Unless an earlier request may still take effect.
@@ -305,9 +296,12 @@ impl Operator {
     }
 }
 
-impl Administrator for Operator {
-    fn add(&self, node: usize) -> BoxFuture<'_, Changed> {
-        self.change(Change::Add(node))
+impl ClusterOperator for Operator {
+    fn change(&self, change: Change) -> BoxFuture<'_, Changed> {
+        match change {
+            Change::Remove(node) => Box::pin(self.remove_member(node)),
+            _ => Box::pin(self.ask(change)),
+        }
     }
 
     /// The built-in targets need nothing of a node to add it.
@@ -317,18 +311,6 @@ impl Administrator for Operator {
 
     fn member_facts(&self) -> MemberFacts {
         self.launcher.target.facts().members
-    }
-
-    fn add_learner(&self, node: usize) -> BoxFuture<'_, Changed> {
-        self.ask(move |it| it.add_learner(node))
-    }
-
-    fn promote(&self, node: usize) -> BoxFuture<'_, Changed> {
-        self.ask(move |it| it.promote(node))
-    }
-
-    fn demote(&self, node: usize) -> BoxFuture<'_, Changed> {
-        self.ask(move |it| it.demote(node))
     }
 
     fn move_node(&self, node: usize) -> Result<(), String> {
@@ -366,28 +348,16 @@ impl Administrator for Operator {
         })
     }
 
-    fn remove(&self, node: usize) -> BoxFuture<'_, Changed> {
-        Box::pin(self.remove_member(node))
-    }
-
     fn settling(&self) -> Duration {
         let administrator = self.administrator();
         administrator.map_or(Duration::ZERO, |administrator| administrator.settling())
     }
 
-    fn transfer(&self, to: Option<usize>) -> BoxFuture<'_, Changed> {
-        self.change(Change::Transfer(to))
-    }
-
     fn transfer_from(&self, leader: usize, to: Option<usize>) -> BoxFuture<'_, (Changed, Option<usize>)> {
         match self.administrator() {
             Some(administrator) => Box::pin(async move { administrator.transfer_from(leader, to).await }),
-            None => Box::pin(async move { (self.transfer(to).await, None) }),
+            None => Box::pin(async move { (self.ask(Change::Transfer(to)).await, None) }),
         }
-    }
-
-    fn snapshot(&self, node: usize) -> BoxFuture<'_, Changed> {
-        self.change(Change::Snapshot(node))
     }
 
     fn is_maintained(&self) -> bool {

@@ -450,7 +450,7 @@ impl StatusPoller {
     }
 }
 
-impl fault::Observer for StatusPoller {
+impl fault::ClusterObserver for StatusPoller {
     fn roles(&self) -> BoxFuture<'_, BTreeMap<String, String>> {
         Box::pin(async {
             let latest = self.latest();

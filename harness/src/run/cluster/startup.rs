@@ -93,7 +93,7 @@ pub(crate) fn prepare_hosts(run: &RunContext<'_>, cluster: &Arc<Cluster>) -> any
         let disks = match cluster.mount_disks(options)? {
             disk::DiskSupport::Everything if plan.has_strict_disks() => {
                 let atomic_bytes = plan.target.facts().run_defaults.atomic_bytes;
-                cluster.make_disks_strict_with(atomic_bytes);
+                cluster.make_disks_strict(atomic_bytes);
                 let torn = atomic_bytes.map(|bytes| {
                     format!(
                         "; writes are atomic in units of {}",
@@ -161,7 +161,7 @@ pub(crate) async fn start_nodes(
     if (0..run.plan.nodes.len()).any(|node| run.plan.must_not_kill(node)) {
         cluster.wait_longer_for_exits();
     }
-    let for_cluster = |target| ClusterTarget::with(target, &run.plan.cluster_options(&run.directory));
+    let for_cluster = |target| ClusterTarget::new(target, &run.plan.target_options(&run.directory));
     let mut launcher = Launcher {
         target: for_cluster(run.target),
         later_targets: run.plan.later_targets.iter().copied().map(for_cluster).collect(),
@@ -178,9 +178,10 @@ pub(crate) async fn start_nodes(
         tracing_environment: run.plan.tracing_environment(),
     };
     launcher.programs.options.steps = steps;
+    launcher.programs.options.directory.clone_from(&run.directory);
     if let Some(image) = &run.programs.image {
         let is_own = |node| !run.target.facts().role(node).is_shipped;
-        cluster.use_image_for(image, &run.directory, &is_own)?;
+        cluster.use_image(image, &run.directory, &is_own)?;
     }
     let (target, nodes, source) = (&*launcher.target, &launcher.nodes, cluster.control_source());
     cluster.start_relay(|network| target.relay(nodes, network))?;
@@ -394,7 +395,7 @@ impl LiveCluster {
         let faults = fault::Context {
             cluster: Arc::clone(cluster),
             observer: Arc::<StatusPoller>::clone(&status),
-            administrator: Some(Arc::new(Operator::new(plan, cluster, Arc::clone(&launcher))?)),
+            operator: Some(Arc::new(Operator::new(plan, cluster, Arc::clone(&launcher))?)),
         };
         if needs.first_data && !launcher.keeps_first_data {
             fresh_start::keep_after_setup(run, &launcher, &faults).await?;

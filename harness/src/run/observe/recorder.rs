@@ -10,7 +10,6 @@ use anyhow::Context;
 use partita_checker::run::OutageTracker;
 use partita_consensus::explain::clock_line;
 use partita_history::History;
-use partita_history::fault_span::FaultDetails;
 use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
 use partita_nemesis::Cluster;
 use partita_reports::run::RunFile;
@@ -138,7 +137,7 @@ impl Recorder {
         inner.tell_time(|| event.time);
         inner.outages.note(&event);
         let event = Event::Op(event);
-        inner.write(&event, &FaultDetails::default())?;
+        inner.write(&event)?;
         match event {
             Event::Op(event) => Ok(event),
             _ => unreachable!("it is an operation's"),
@@ -147,11 +146,11 @@ impl Recorder {
 
     /// Records a phase of a fault. The nemesis has to heal the fault even if this fails, so the error is kept for
     /// [`Recorder::broken`]. If the fault has acted on a cluster, that gives its details.
-    pub(crate) fn fault(&self, f: &str, value: FaultValue, on: Option<&Cluster>) {
-        let details = on.map_or_else(FaultDetails::default, |cluster| FaultDetails {
-            disk_losses: cluster.take_disk_losses(value.id),
-            spans: cluster.take_spans(value.id, self.start),
-        });
+    pub(crate) fn fault(&self, f: &str, mut value: FaultValue, on: Option<&Cluster>) {
+        if let Some(cluster) = on {
+            value.disk_losses = cluster.take_disk_losses(value.id);
+            value.spans = cluster.take_spans(value.id, self.start);
+        }
         let mut inner = lock(&self.inner);
         let inner = &mut *inner;
         let event = FaultEvent {
@@ -162,7 +161,7 @@ impl Recorder {
         };
         inner.tell_time(|| event.time);
         let written = inner
-            .write(&Event::Fault(event), &details)
+            .write(&Event::Fault(event))
             .and_then(|()| inner.faults.write_all(&inner.line));
         if let Err(error) = written {
             inner.broken.get_or_insert(error.to_string());
@@ -197,15 +196,12 @@ impl Inner {
     }
 
     /// No line may follow one that is incomplete.
-    fn write(&mut self, event: &Event, details: &FaultDetails) -> io::Result<()> {
+    fn write(&mut self, event: &Event) -> io::Result<()> {
         if let Some(broken) = &self.broken {
             return Err(io::Error::other(broken.clone()));
         }
         self.line.clear();
-        match event {
-            Event::Fault(fault) => jsonl::write_fault_with(&mut self.line, fault, details)?,
-            _ => jsonl::write(&mut self.line, event)?,
-        }
+        jsonl::write(&mut self.line, event)?;
         self.index += 1;
         self.counts.count(event);
         self.history

@@ -356,7 +356,8 @@ async fn is_complete(run: &RunContext<'_>) -> bool {
     let in_time = until(Duration::from_millis(run.plan.checker_time_ms));
     let judge = move || {
         let history = read_history(&directory).ok()?;
-        let judged = partita_checker::judge(&history, model, &options, &|| !in_time()).ok()?;
+        let check = partita_checker::Check::new(&history, model, &options);
+        let judged = check.without_findings().judge(&|| !in_time()).ok()?;
         Some(judged.analysis().verdict)
     };
     run.clock.compute(judge).await.flatten() != Some(Verdict::Invalid)

@@ -80,7 +80,7 @@ pub(crate) fn work(
         sent,
         command: &["hunt", "--like"],
         file: serde_json::to_string(corpus).context("can't serialize the hunt")?,
-        options: vec![format!("--time={}ms", time.as_millis())],
+        options: vec![format!("--time-budget={}ms", time.as_millis())],
         shards: machines.shards(),
         jobs,
         longest: time.saturating_add(OVERTIME),

@@ -9,7 +9,7 @@ use partita_target::{ProcedureStep, StepCommand};
 use tokio::time::Instant;
 
 use super::*;
-use crate::fault::{Administrator, Changed, Rewinder};
+use crate::fault::{Change, Changed, ClusterOperator, Rewinder};
 
 /// It counts the steps that undo data. Its first removal gets no answer.
 #[derive(Default)]
@@ -27,30 +27,21 @@ impl Operator {
     }
 }
 
-impl Administrator for Operator {
-    fn add(&self, _: usize) -> BoxFuture<'_, Changed> {
-        Box::pin(async { Changed::Done })
-    }
-
-    fn remove(&self, _: usize) -> BoxFuture<'_, Changed> {
-        Box::pin(async {
-            match self.removals.fetch_add(1, Relaxed) {
-                0 => Changed::Unknown("timed out".into()),
-                _ => Changed::Done,
+impl ClusterOperator for Operator {
+    fn change(&self, change: Change) -> BoxFuture<'_, Changed> {
+        Box::pin(async move {
+            match change {
+                Change::Remove(_) if self.removals.fetch_add(1, Relaxed) == 0 => {
+                    Changed::Unknown("timed out".into())
+                }
+                Change::Add(_) | Change::Remove(_) => Changed::Done,
+                _ => unreachable!(),
             }
         })
     }
 
     fn settling(&self) -> Duration {
         Duration::ZERO
-    }
-
-    fn transfer(&self, _: Option<usize>) -> BoxFuture<'_, Changed> {
-        unreachable!()
-    }
-
-    fn snapshot(&self, _: usize) -> BoxFuture<'_, Changed> {
-        unreachable!()
     }
 
     fn wipe(&self, _: usize) -> BoxFuture<'_, Result<usize, String>> {
@@ -96,7 +87,7 @@ impl Rewinder for Operator {
 
 fn running(folder: &Path) -> (Context, Arc<Operator>) {
     let (mut context, operator) = (over_json(folder), Arc::new(Operator::default()));
-    context.administrator = Some(Arc::<Operator>::clone(&operator));
+    context.operator = Some(Arc::<Operator>::clone(&operator));
     for node in 0..3 {
         context.cluster.start(node, spec("sleep", "600")).unwrap();
     }

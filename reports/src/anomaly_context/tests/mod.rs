@@ -68,6 +68,8 @@ fn stale() -> (Run, Anomaly) {
                 ..FaultEffect::default()
             }),
             evidence: String::new(),
+            disk_losses: Vec::new(),
+            spans: Vec::new(),
         },
     }];
     let says = |time: u64, node: &str, role: &str, term| Metric {

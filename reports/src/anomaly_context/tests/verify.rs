@@ -73,6 +73,8 @@ pub(super) fn run_of(model: &str, calls: Vec<Call>, faults: &[Drawn]) -> Run {
                 links: cut.iter().map(DirectedLink::to_string).collect(),
                 effect,
                 evidence: String::new(),
+                disk_losses: Vec::new(),
+                spans: Vec::new(),
             },
         };
         let clocks = Vec::from_iter((it.f == "clock-skew").then_some(clock));
@@ -83,6 +85,7 @@ pub(super) fn run_of(model: &str, calls: Vec<Call>, faults: &[Drawn]) -> Run {
             clocks,
         };
         let mut injected = event(FaultPhase::Injected, it.injected, Some(effect));
+        let mut healed = event(FaultPhase::Healed, it.healed, None);
         if it.f == "hold" {
             let links = vec![link(it.node, "clients")];
             injected.value.links = vec![links[0].to_string()];
@@ -92,20 +95,16 @@ pub(super) fn run_of(model: &str, calls: Vec<Call>, faults: &[Drawn]) -> Run {
                 imposed: it.injected,
                 lifted: Some(it.healed),
             };
-            run.history
-                .set_fault_spans(&event(FaultPhase::Healed, it.healed, None), vec![span]);
+            healed.value.spans = vec![span];
         }
         if it.f == "power-cut" {
             let rename = LostChange::Rename {
                 path: "data.db.tmp".into(),
                 to: "data.db".into(),
             };
-            run.history
-                .set_disk_losses(&injected, vec![DiskLoss::new(it.node, vec![rename])]);
+            injected.value.disk_losses = vec![DiskLoss::new(it.node, vec![rename])];
         }
-        run.history
-            .faults
-            .extend([injected, event(FaultPhase::Healed, it.healed, None)]);
+        run.history.faults.extend([injected, healed]);
     }
     run.history.faults.sort_by_key(|fault| fault.time);
     let model = Model::by_name(model).unwrap();

@@ -173,6 +173,8 @@ fn phase_of(
                 .collect(),
             evidence: evidence.into(),
             nodes,
+            disk_losses: Vec::new(),
+            spans: Vec::new(),
         },
     })
 }

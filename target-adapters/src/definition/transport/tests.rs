@@ -11,7 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 use super::*;
 use crate::definition::{DefinedTarget, parse, proto_files};
 use crate::tcp::tests::node_at;
-use crate::{Client, ClientOptions, ClusterOptions, Completion, Node, Reads, Request, Target as _};
+use crate::{Client, ClientOptions, Completion, Node, Options, Reads, Request, Target as _};
 
 const PROTO: &str = r#"
 syntax = "proto3";
@@ -162,11 +162,13 @@ impl Rig {
                 }
             });
         }
-        let mut options = ClusterOptions::default();
-        options.binds_clients = binds_clients;
+        let options = Options {
+            binds_clients,
+            ..Options::default()
+        };
         let target = defined(folder.path(), text)
             .unwrap()
-            .for_cluster_with(&options)
+            .for_cluster(&options)
             .unwrap();
         target.prepare(&cluster, &cluster[0], folder.path()).unwrap();
         // Only a test that waits for the timeout has a short one.

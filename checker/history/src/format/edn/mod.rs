@@ -138,7 +138,7 @@ fn read_all(
                             },
                         )
                     }
-                    Event::Fault(fault) => builder.add_fault(index, fault, Default::default()),
+                    Event::Fault(fault) => builder.add_fault(index, fault),
                     Event::Other => builder.add_other(),
                 };
                 added.map_err(|message| place.error(message))?;

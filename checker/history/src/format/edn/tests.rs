@@ -85,6 +85,8 @@ fn our_faults_are_read_back() {
                 ..Default::default()
             }),
             evidence: "2 of 2 probes were lost".into(),
+            disk_losses: Vec::new(),
+            spans: Vec::new(),
         },
     });
     let text = String::from_utf8(written(std::slice::from_ref(&fault))).unwrap();

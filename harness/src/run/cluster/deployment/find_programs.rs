@@ -18,12 +18,7 @@ impl Programs {
     pub(crate) fn locate(plan: &Plan) -> Result<Programs, Failure> {
         let options = Options {
             own_program: crate::os::own_executable::path()?,
-            binary: plan.binary.clone(),
-            defect: plan.defect.map(|defect| defect.name.to_owned()),
-            snapshot_entries: plan.snapshot_entries,
-            lease_reads: plan.lease_reads,
-            steps: None,
-            isolation: plan.isolation.map(str::to_owned),
+            ..plan.target_options(Path::new(""))
         };
         let deployment = super::of(plan);
         if !plan.placement.is_attached() {

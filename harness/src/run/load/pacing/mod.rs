@@ -15,7 +15,7 @@ use partita_generator::faults::PlannedFault;
 use partita_generator::guided_faults::Change;
 use partita_generator::pace::Pace;
 use partita_history::{FaultOutcome, FaultPhase, FaultValue};
-use partita_nemesis::fault::Observer as _;
+use partita_nemesis::fault::ClusterObserver as _;
 use partita_nemesis::schedule::{self, ScheduleError};
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;

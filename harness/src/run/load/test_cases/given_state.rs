@@ -181,6 +181,8 @@ impl TestCase<'_> {
                 links: Vec::new(),
                 effect: None,
                 evidence: if is_plan { "" } else { evidence }.to_owned(),
+                disk_losses: Vec::new(),
+                spans: Vec::new(),
             };
             recorder.fault(fault, value, None);
         }

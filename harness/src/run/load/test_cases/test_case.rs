@@ -127,9 +127,9 @@ impl<'a> TestCase<'a> {
     pub(super) fn take_options(&mut self, plan: &Plan) -> anyhow::Result<()> {
         self.caller.padding = plan.padding();
         if !plan.drawn_by_test_cases.variables.is_empty() {
-            let (launcher, options) = (&self.live.launcher, plan.cluster_options(&self.run.directory));
+            let (launcher, options) = (&self.live.launcher, plan.target_options(&self.run.directory));
             let targets = [&plan.target].into_iter().chain(&plan.later_targets);
-            let commands = targets.map(|it| launcher.member_command(&ClusterTarget::with(*it, &options), 0));
+            let commands = targets.map(|it| launcher.member_command(&ClusterTarget::new(*it, &options), 0));
             // What has worked with other options need not work with these.
             self.caller.worked.clear();
             self.commands = commands.collect::<anyhow::Result<_>>()?;

@@ -1,4 +1,4 @@
-//! The options of a run that only some targets need.
+//! The options of a run that concern its target.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -6,10 +6,23 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// What a target learns about a run when its cluster is made: see [`Target::for_cluster_with`](crate::Target::for_cluster_with).
+/// What a target learns about a run.
 #[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct ClusterOptions {
+pub struct Options {
+    /// Partita's own program, which contains our own servers and the targets' helper processes.
+    pub own_program: PathBuf,
+    /// The program to run as a node, instead of the one found.
+    pub binary: Option<PathBuf>,
+    /// The deliberate bug to switch on, for our own servers.
+    pub defect: Option<String>,
+    /// Log entries between snapshots, for our own servers.
+    pub snapshot_entries: Option<u64>,
+    /// Whether leaders answer reads while they hold a lease, for our own servers.
+    pub lease_reads: bool,
+    /// The file in which nodes record their steps, for our own servers.
+    pub steps: Option<PathBuf>,
+    /// The isolation level that clients ask for, if the target has any.
+    pub isolation: Option<String>,
     /// The seed of everything random.
     pub seed: u64,
     /// The name of the workload.
@@ -18,7 +31,7 @@ pub struct ClusterOptions {
     pub object: &'static str,
     /// The name of the topology that says which nodes are neighbours, if the user chose one.
     pub topology: Option<String>,
-    /// The run directory. A node's own files are in `nodes/NAME`.
+    /// The run directory, in which a node's own files are in `nodes/NAME`. It is empty while the program is being located.
     pub directory: PathBuf,
     /// The host name that the user gave for a node that already runs, by the node's name. Certificates are checked against it.
     pub hosts: BTreeMap<String, String>,
@@ -31,20 +44,21 @@ pub struct ClusterOptions {
     /// How delays vary around that.
     pub latency_distribution: LatencyDistribution,
     /// Whether the run is in virtual time, in which the relay is [stepped](crate::Relay::step).
-    #[doc(hidden)]
     pub virtual_time: bool,
     /// Whether [`Stages::build`](crate::Stages::build) was called for this run, in another process.
-    #[doc(hidden)]
     pub is_built: bool,
-    /// Partita's own program.
-    #[doc(hidden)]
-    pub own_program: PathBuf,
     /// Whether a planned fault removes or adds members.
-    #[doc(hidden)]
     pub changes_members: bool,
     /// Whether each client must keep to the node that has first served it, as in a check of sequential consistency.
-    #[doc(hidden)]
     pub binds_clients: bool,
+}
+
+impl Options {
+    /// The start of a command line that runs the [`helper`](crate::Target::helper) of the named target. Append its arguments.
+    pub fn helper(&self, target: &str) -> Vec<String> {
+        let program = self.own_program.display().to_string();
+        vec![program, "helper".into(), target.into()]
+    }
 }
 
 /// How the delays of messages vary around their mean.
