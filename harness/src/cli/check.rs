@@ -13,7 +13,7 @@ use super::{Failure, print, print_json, print_painted, say, units};
 use crate::check::input::InputOptions;
 use crate::check::{CheckedFile, Limits, check, check_trace};
 use crate::judge::trace_file::Trace;
-use crate::os::files;
+use crate::os::output::{Kind, Output};
 use crate::os::own_executable;
 use crate::text::console::json_result;
 use crate::verdict::CheckKind;
@@ -51,6 +51,13 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
             return Err(usage!("{option} is for one history at a time"));
         }
     }
+    let claim = |path: &Option<PathBuf>, kind, other: &Option<PathBuf>| {
+        let in_use = Vec::from_iter(arguments.files.iter().chain(other).map(PathBuf::as_path));
+        let claimed = path.as_ref().map(|path| Output::claim(path, kind, &in_use));
+        claimed.transpose().map_err(Failure::Usage)
+    };
+    let witness_file = claim(&arguments.witness, Kind::Witness, &arguments.html)?;
+    let page_file = claim(&arguments.html, Kind::Report, &arguments.witness)?;
     let (mut verdict, mut checked) = (Verdict::Valid, Vec::new());
     let mut traces = Vec::new();
     for file in &arguments.files {
@@ -63,8 +70,8 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         }
         let mut input = arguments.input.load(file, say)?;
         let (mut result, witnesses) = check(file, &mut input, &arguments.limits, arguments.html.is_some())?;
-        if let (Some(path), Verdict::Valid) = (&arguments.witness, result.analysis.verdict) {
-            files::save(path, in_json(&witnesses).to_string())?;
+        if let (Some(output), Verdict::Valid) = (&witness_file, result.analysis.verdict) {
+            output.write(in_json(&witnesses).to_string())?;
         }
         let is_asked = arguments.witness.is_some() || arguments.order;
         if is_asked && result.analysis.verdict == Verdict::Valid && witnesses.is_empty() {
@@ -94,8 +101,8 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
             }
             print(&orders);
         }
-        if let Some(path) = &arguments.html {
-            files::save(path, result.page(input.history, &orders, &witnesses))?;
+        if let Some(output) = &page_file {
+            output.write(result.page(input.history, &orders, &witnesses))?;
         }
         verdict = verdict.join(result.analysis.verdict);
         checked.push(result);

@@ -13,6 +13,7 @@ use partita_targets::maelstrom_workloads::{self, MaelstromWorkload};
 use partita_targets::{SHIPPED, Shipped};
 
 use super::{Failure, print};
+use crate::os::output::{Kind, Output};
 use crate::os::own_executable;
 use crate::verdict::failure::usage;
 
@@ -184,21 +185,31 @@ fn write_definition(folder: &Path, files: &[(&str, &str)]) -> Result<String, Fai
     let [schema, ..] = SCHEMAS;
     let text = format!("#:schema ./{}\n{}", schema.0, files[0].1);
     files[0] = (&definition, &text);
-    if !folder.join(schema.0).exists() {
-        files.push(schema);
-    }
     write(folder, &files, None)?;
+    if !folder.join(schema.0).exists() {
+        write_schemas(folder, &[schema]).map_err(Failure::Usage)?;
+    }
     Ok(folder.join(&definition).display().to_string())
 }
 
-/// Replaces older copies, since those don't know the keys of this release.
-fn schemas(folder: &Path) -> Result<(), Failure> {
-    for (file, text) in SCHEMAS {
+/// Replaces older copies that nobody has edited, since those don't know the keys of this release.
+fn write_schemas(folder: &Path, schemas: &[Template]) -> anyhow::Result<()> {
+    fs::create_dir_all(folder).with_context(|| format!("`{}` can't be written", folder.display()))?;
+    let mut changes = Vec::new();
+    for &(file, text) in schemas {
         let path = folder.join(file);
-        fs::create_dir_all(folder)
-            .and_then(|()| fs::write(&path, text))
-            .map_err(|error| usage!("`{}` can't be written: {error}", path.display()))?;
-        print(&format!("{}\n", path.display()));
+        // A copy from version control has lost its mark.
+        if !fs::read(&path).is_ok_and(|it| it == text.as_bytes()) {
+            changes.push((Output::claim(&path, Kind::Schema, &[])?, text));
+        }
+    }
+    changes.iter().try_for_each(|(output, text)| output.write(text))
+}
+
+fn schemas(folder: &Path) -> Result<(), Failure> {
+    write_schemas(folder, &SCHEMAS).map_err(Failure::Usage)?;
+    for (file, _) in SCHEMAS {
+        print(&format!("{}\n", folder.join(file).display()));
     }
     print(
         "Name a schema in the first line of a TOML file, and your editor completes its keys:\n  #:schema ./schedule.schema.json\n",

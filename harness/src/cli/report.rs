@@ -3,15 +3,15 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::anyhow;
 use partita_checker::{Model, Verdict};
 use partita_reports::run::RunFile;
-use partita_reports::{LoadError, Report, Run};
+use partita_reports::{LoadError, Report};
 
 use super::{Failure, print};
 use crate::judge;
 use crate::judge::evidence::Evidence;
 use crate::judge::history::Checkers;
+use crate::os::output::{Kind, Output};
 use crate::verdict::failure::usage;
 
 /// Arguments of `report`.
@@ -35,12 +35,14 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
+    let drawing = (arguments.svg.as_ref()).map(|file| Output::claim(file, Kind::Drawing, &[]));
+    let drawing = drawing.transpose().map_err(Failure::Usage)?;
     judge_if_unjudged(&arguments.run).map_err(Failure::Usage)?;
     let run = crate::verdict::secrets::load_hidden(&arguments.run).map_err(failure)?;
     let report = Report::of(&run);
     let path = report.write().map_err(failure)?;
-    if let Some(file) = &arguments.svg {
-        draw(&run, file)?;
+    if let Some(output) = drawing {
+        output.write(partita_reports::svg(&run).ok_or_else(|| usage!("the run has no anomaly to draw"))?)?;
     }
     if let Some(directory) = &arguments.bug_report {
         bug_report(&report, directory)?;
@@ -129,12 +131,6 @@ fn bug_report(_: &Report<'_>, _: &Path) -> Result<(), Failure> {
     Err(usage!(
         "--bug-report needs Linux: use it on the machine of the run, which has its programs"
     ))
-}
-
-fn draw(run: &Run, file: &Path) -> Result<(), Failure> {
-    let picture = partita_reports::svg(run).ok_or_else(|| usage!("the run has no anomaly to draw"))?;
-    std::fs::write(file, picture)
-        .map_err(|error| Failure::Harness(anyhow!("`{}` can't be written: {error}", file.display())))
 }
 
 fn failure(error: LoadError) -> Failure {

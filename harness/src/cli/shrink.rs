@@ -18,7 +18,7 @@ pub(super) use self::status_line::text as progress_text;
 use super::simulate::smaller;
 use super::{Failure, print, print_json, say, terminal, units};
 use crate::check::input::InputOptions;
-use crate::os::files;
+use crate::os::output::{Kind, Output};
 use crate::os::own_executable::{quoted, quoted_path};
 use crate::plan::variables::{by_name, split};
 use crate::plan::{Plan, Step};
@@ -47,7 +47,8 @@ pub(super) struct Arguments {
     /// For a protocol: the workload of the clients, instead of its own
     #[arg(long, requires = "seed")]
     workload: Option<String>,
-    /// Where to write the result [default: small-plan.toml, small-scenario.json or small-history.jsonl]
+    /// Where to write the result [default: small-plan.toml, small-scenario.json or small-history.jsonl, with a
+    /// number if another file has that name]
     #[arg(long)]
     out: Option<PathBuf>,
     /// For a run: how often to try a smaller plan before it counts as passing
@@ -111,15 +112,16 @@ fn of_seed(arguments: &Arguments, seed: u64) -> Result<Verdict, Failure> {
 fn of_scenario(arguments: &Arguments, scenario: Scenario) -> Result<Verdict, Failure> {
     silence_panics();
     let simulation = Simulation::of(&scenario).map_err(Failure::Usage)?;
+    let output = out(arguments, ("small-scenario", "json"), Kind::Scenario)?;
     let found = simulation.minimize(&scenario)?;
     let (small, violation) =
         found.ok_or_else(|| usage!("the scenario has no violation, so there is nothing to shrink"))?;
-    let file = out(arguments, "small-scenario.json");
-    scenario_file::save(&small, &file)?;
+    output.write(scenario_file::text(&small)?)?;
+    let file = output.path();
     if arguments.json {
-        print_json(&json_of_scenario(&scenario, &small, &violation, &file));
+        print_json(&json_of_scenario(&scenario, &small, &violation, file));
     } else {
-        print(&smaller(&scenario, &small, &violation, &file));
+        print(&smaller(&scenario, &small, &violation, file));
     }
     Ok(Verdict::Invalid)
 }
@@ -145,11 +147,12 @@ fn json_of_scenario(
     json_result(Verdict::Invalid, members)
 }
 
-fn out(arguments: &Arguments, name: &str) -> PathBuf {
-    arguments.out.clone().unwrap_or_else(|| name.into())
+fn out(arguments: &Arguments, default: (&str, &str), kind: Kind) -> Result<Output, Failure> {
+    Output::given_or(arguments.out.as_deref(), default, kind, &[&arguments.what]).map_err(Failure::Usage)
 }
 
 fn of_history(arguments: &Arguments) -> Result<Verdict, Failure> {
+    let output = out(arguments, ("small-history", "jsonl"), Kind::History)?;
     let input = arguments.input.load(&arguments.what, say)?;
     let (model, level) = (input.model, input.options.consistency);
     let analysis = partita_checker::check(&input.history, model, &input.options, &|| false)
@@ -171,13 +174,13 @@ fn of_history(arguments: &Arguments) -> Result<Verdict, Failure> {
     for event in &events {
         jsonl::write(&mut text, event).context("can't write the history as JSON")?;
     }
-    let file = out(arguments, "small-history.jsonl");
-    files::save(&file, text)?;
+    output.write(text)?;
+    let file = output.path();
     let counts = (small.len(), input.history.len());
     if arguments.json {
-        print_json(&json_of_history(counts, anomaly, &file));
+        print_json(&json_of_history(counts, anomaly, file));
     } else {
-        print(&text_of_history(counts, anomaly, &file, model, level));
+        print(&text_of_history(counts, anomaly, file, model, level));
     }
     Ok(Verdict::Invalid)
 }
@@ -232,6 +235,7 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
             ));
         }
     }
+    let output = out(arguments, ("small-plan", "toml"), Kind::Plan)?;
     let jobs = match (arguments.jobs.map(usize::from), plan.virtual_time) {
         (None, true) => crate::os::jobs::cores(),
         (None, false) => shrink::jobs(hunt::jobs(None, &plan)?),
@@ -246,7 +250,7 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
     let options = Options {
         original: arguments.what.canonicalize().context("can't find the run")?,
         runs_dir: arguments.runs_dir.clone(),
-        file: out(arguments, "small-plan.toml"),
+        save: &|plan| output.write(plan),
         small_run: small_run::FOLDER,
         repeats: 0,
         tries: arguments.tries,
@@ -262,14 +266,14 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
         return Err(not_repeated(&totals));
     };
     if arguments.json {
-        print_json(&shrunk.json(&plan, &options.file));
+        print_json(&shrunk.json(&plan, output.path()));
     } else {
         let report = shrunk
             .report
             .iter()
             .map(|it| format!("report: {}", quoted_path(it)));
         let asides = String::from_iter(report.chain(asides(&totals)).map(|line| format!("  {line}\n")));
-        print(&(text_of_run(&shrunk, &plan, &options.file) + &asides));
+        print(&(text_of_run(&shrunk, &plan, output.path()) + &asides));
     }
     Ok(Verdict::Invalid)
 }

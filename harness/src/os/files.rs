@@ -1,6 +1,6 @@
 //! Reads, writes, removes and measures files, in the directories of runs, hunts and matrix runs.
 
-use std::io::{Read as _, Seek as _};
+use std::io::{BufRead as _, BufReader, Read as _, Seek as _};
 use std::ops::Range;
 use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
@@ -9,6 +9,7 @@ use std::{fs, io};
 
 use anyhow::{Context, anyhow};
 use serde::de::DeserializeOwned;
+use sha2::{Digest as _, Sha256};
 
 /// How long a killed process may take to exit. Until then it may create files, and it holds its locks.
 pub(crate) const DYING: Duration = Duration::from_secs(2);
@@ -43,6 +44,25 @@ pub(crate) fn read_end(path: &Path, most: u64) -> io::Result<String> {
 /// Reads a JSON file.
 pub(crate) fn read_json<T: DeserializeOwned>(path: &Path) -> anyhow::Result<T> {
     serde_json::from_str(&read(path)?).with_context(|| format!("`{}`", path.display()))
+}
+
+/// The SHA-256 of a file, in hexadecimal.
+pub(crate) fn sha256(path: &Path) -> io::Result<String> {
+    let (mut hasher, mut reader) = (
+        Sha256::new(),
+        BufReader::with_capacity(1 << 20, fs::File::open(path)?),
+    );
+    while let bytes @ [_, ..] = reader.fill_buf()? {
+        hasher.update(bytes);
+        let read = bytes.len();
+        reader.consume(read);
+    }
+    Ok(hasher
+        .finalize()
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect::<Vec<_>>()
+        .concat())
 }
 
 /// Writes a file in place.
@@ -88,8 +108,20 @@ pub(crate) fn point_latest(runs: &Path, directory: &Path) -> io::Result<()> {
     point(runs, "latest", Path::new(name))
 }
 
+/// Fails if the place of a link holds anything but a link, which [`point`] does not replace.
+pub(crate) fn check_link(link: &Path) -> io::Result<()> {
+    match link.symlink_metadata() {
+        Ok(found) if !found.is_symlink() => Err(io::Error::other(format!(
+            "`{}` is not replaced, since it is not a link; move it away",
+            link.display()
+        ))),
+        _ => Ok(()),
+    }
+}
+
 /// Points a link in `folder` to a path below it. The link is replaced atomically.
 pub(crate) fn point(folder: &Path, link: &str, target: &Path) -> io::Result<()> {
+    check_link(&folder.join(link))?;
     // Several runs may do this at once, each in a PID namespace of its own, where all have the same pid.
     let new = folder.join(format!(".{link}-{}", target.to_string_lossy().replace('/', "-")));
     let _ = fs::remove_file(&new);

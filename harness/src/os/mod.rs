@@ -1,6 +1,6 @@
 //! What the harness asks of the operating system, apart from clusters. Nothing here knows what a run is.
 //!
-//! - [`files`], [`safe_open`], [`tail`], [`tar_archive`]: files and folders.
+//! - [`files`], [`output`], [`safe_open`], [`tail`], [`tar_archive`]: files and folders.
 //! - [`own_executable`]: this program, and how it is started again.
 //! - [`runtime`], [`jobs`]: the threads that work runs on.
 //! - [`checker_budget`]: the time and the memory that a check has used.
@@ -9,6 +9,7 @@ pub(crate) mod busy_machine;
 pub(crate) mod checker_budget;
 pub(crate) mod files;
 pub(crate) mod jobs;
+pub(crate) mod output;
 pub(crate) mod own_executable;
 pub(crate) mod runtime;
 pub(crate) mod safe_open;

@@ -101,7 +101,9 @@ impl NodeSearch<'_> {
     /// # Errors
     /// When a run has no verdict, as for a node that can't run in virtual time, and no seed has had a violation.
     pub(crate) fn run(&self, progress: &mut dyn FnMut(&Tally)) -> anyhow::Result<Totals> {
-        let scratch = self.runs.join(format!("simulating-{}", std::process::id()));
+        let scratch = fs::create_dir_all(self.runs)
+            .and_then(|()| files::create_unique(self.runs, &format!("simulating-{}", std::process::id())))
+            .with_context(|| format!("can't create a directory in `{}`", self.runs.display()))?;
         let mut totals = Totals::default();
         let run = |seed, turn: &Turn<'_>| {
             keep_to_processor(turn.job, NonZeroUsize::new(self.driver.jobs));

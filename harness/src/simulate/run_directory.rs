@@ -13,7 +13,7 @@ use partita_reports::run::{FORMAT, Metric, RunFile, Summary};
 use partita_simulator::{EventKind, Recorded, Scenario, TraceEvent, Violation};
 use partita_workloads::Workload;
 
-use super::scenario_file::{self, write};
+use super::scenario_file;
 use super::{SimulatedRun, diagram, fault_events, workload_adapter};
 use crate::os::files;
 use crate::registry::name_lookup;
@@ -48,6 +48,9 @@ impl RunDirectory {
     /// # Errors
     /// When it is not empty, or not writable.
     pub(crate) fn create(path: Option<&Path>, runs: &Path, protocol: &str) -> anyhow::Result<RunDirectory> {
+        if path.is_none_or(|it| it.starts_with(runs)) {
+            files::check_link(&runs.join("latest"))?;
+        }
         let Some(path) = path else {
             let name = format!("{}-{protocol}-simulated", stamp(SystemTime::now()));
             let path = fs::create_dir_all(runs).and_then(|()| files::create_unique(runs, &name));
@@ -97,16 +100,16 @@ impl RunDirectory {
                 jsonl::write(&mut fault_lines, event)?;
             }
         }
-        write(&RunFile::History.of(&path), lines)?;
-        write(&RunFile::Faults.of(&path), fault_lines)?;
-        write(&RunFile::Metrics.of(&path), metrics(recorded)?)?;
+        files::save(&RunFile::History.of(&path), lines)?;
+        files::save(&RunFile::Faults.of(&path), fault_lines)?;
+        files::save(&RunFile::Metrics.of(&path), metrics(recorded)?)?;
         let diagram = diagram::diagram(&scenario.protocol, run);
-        write(&RunFile::Messages.of(&path), serde_json::to_vec(&diagram)?)?;
-        scenario_file::save(scenario, &path.join("scenario.json"))?;
+        files::save(&RunFile::Messages.of(&path), serde_json::to_vec(&diagram)?)?;
+        files::save(&path.join("scenario.json"), scenario_file::text(scenario)?)?;
         for (node, log) in logs(&recorded.events) {
             let folder = path.join("nodes").join(node);
             fs::create_dir_all(&folder)?;
-            write(&folder.join("node.log"), log)?;
+            files::save(&folder.join("node.log"), log)?;
         }
         let history = History::from_events(events).context("the history of a simulated run")?;
         let (results, findings) = check(recorded, &history, workload)?;

@@ -11,14 +11,9 @@ pub(crate) fn read(file: &Path) -> anyhow::Result<Scenario> {
     serde_json::from_str(&text).with_context(|| format!("{} is not a scenario", file.display()))
 }
 
-/// Writes a scenario to a file.
-pub(crate) fn save(scenario: &Scenario, file: &Path) -> anyhow::Result<()> {
-    write(file, format!("{:#}\n", json(scenario)?))
-}
-
-/// Writes a file, and names it in the error.
-pub(crate) fn write(file: &Path, content: impl AsRef<[u8]>) -> anyhow::Result<()> {
-    std::fs::write(file, content).with_context(|| format!("can't write `{}`", file.display()))
+/// The contents of a scenario's file.
+pub(crate) fn text(scenario: &Scenario) -> anyhow::Result<String> {
+    Ok(format!("{:#}\n", json(scenario)?))
 }
 
 fn json(scenario: &Scenario) -> anyhow::Result<serde_json::Value> {

@@ -65,6 +65,7 @@ mod new_samples;
 mod nightly;
 mod online_checker;
 mod other_servers;
+mod outputs;
 mod padding_and_assertions;
 mod pages;
 mod panics;

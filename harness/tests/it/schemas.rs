@@ -440,11 +440,6 @@ fn a_new_definition_names_its_schema_and_the_others_come_on_request() {
             .unwrap();
         assert_eq!(read(&folder.join(named)), Schema::read("definition").text);
     }
-    fs::write(
-        home.path().join("kv/definition.schema.json"),
-        "of an older release",
-    )
-    .unwrap();
     new(&["kv", "--with", "schemas"]);
     for name in ALL {
         assert_eq!(

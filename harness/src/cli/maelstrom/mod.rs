@@ -104,6 +104,7 @@ fn test(flags: &TestFlags) -> Result<Verdict, Failure> {
         print(&format!("{}\n", plan.command(Path::new(RunFile::Plan.name()))));
         return Ok(Verdict::Valid);
     }
+    Store::check_links().map_err(Failure::usage)?;
     if flags.test_count > 1 && flags.repetition.is_none() {
         let count = flags.test_count;
         let announce = |number| say(&format!("test {} of {count}", number + 1));

@@ -79,9 +79,10 @@ pub(in crate::cli) struct Arguments {
     /// Deliberate bug to switch on in all nodes (see `partita list defects`)
     #[arg(long)]
     pub(super) defect: Option<String>,
-    /// Minimize the first failing run, and write it to this file
-    #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "scenario.json")]
-    pub(super) minimize: Option<PathBuf>,
+    /// Minimize the first failing run, and write it to this file; without a name, to scenario.json, with a number if another file
+    /// has that name
+    #[arg(long, value_name = "FILE", num_args = 0..=1)]
+    pub(super) minimize: Option<Option<PathBuf>>,
     /// Write the trace of one run to this file: that of --seed, else the first that failed, else the first
     #[arg(long, value_name = "FILE")]
     pub(super) trace: Option<PathBuf>,

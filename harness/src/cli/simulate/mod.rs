@@ -5,10 +5,9 @@ pub(super) mod arguments;
 mod maelstrom;
 mod output;
 
-use std::fs::OpenOptions;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use partita_checker::Verdict;
 use partita_simulator::{Options, Scenario};
 
@@ -16,6 +15,7 @@ pub(super) use self::arguments::Arguments;
 pub(crate) use self::arguments::check;
 pub(super) use self::output::smaller;
 use super::{Failure, last_run, print, print_json, say};
+use crate::os::output::{Kind, Output};
 use crate::search::seed_sweep::Sweep;
 use crate::simulate::run_directory::RunDirectory;
 use crate::simulate::{Simulation, diagram, scenario_file, silence_panics};
@@ -26,6 +26,9 @@ struct Job<'a> {
     simulation: Simulation,
     options: Options,
     scenario: Option<Scenario>,
+    minimized: Option<Output>,
+    trace: Option<Output>,
+    drawing: Option<Output>,
     report: Option<RunDirectory>,
 }
 
@@ -45,18 +48,6 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     Ok(job.run()?)
 }
 
-/// Fails before any seed has run if a file can't be written.
-fn check_writable(file: &Path) -> anyhow::Result<()> {
-    let is_new = !file.exists();
-    let opened = OpenOptions::new().append(true).create(true).open(file);
-    opened.with_context(|| format!("`{}` can't be written", file.display()))?;
-    if is_new {
-        // It is created when there is something to write.
-        let _ = std::fs::remove_file(file);
-    }
-    Ok(())
-}
-
 impl<'a> Job<'a> {
     fn new(arguments: &'a Arguments) -> anyhow::Result<Job<'a>> {
         let protocol = &arguments.protocol;
@@ -74,12 +65,17 @@ impl<'a> Job<'a> {
             );
             (simulation, options) = (Simulation::of(scenario)?, scenario.options.clone());
         }
-        for file in [&arguments.minimize, &arguments.trace, &arguments.svg]
-            .into_iter()
-            .flatten()
-        {
-            check_writable(file)?;
-        }
+        let mut in_use = Vec::from_iter(arguments.scenario.as_deref());
+        let mut claim = |path: &'a Option<PathBuf>, kind| {
+            let claimed = path.as_ref().map(|path| Output::claim(path, kind, &in_use));
+            in_use.extend(path.as_deref());
+            claimed.transpose()
+        };
+        let trace = claim(&arguments.trace, Kind::Trace)?;
+        let drawing = claim(&arguments.svg, Kind::Drawing)?;
+        let minimized = (arguments.minimize.as_ref())
+            .map(|path| Output::given_or(path.as_deref(), ("scenario", "json"), Kind::Scenario, &in_use))
+            .transpose()?;
         let report = arguments.report.as_ref();
         let report = report.map(|path| RunDirectory::create(path.as_deref(), &arguments.runs_dir, protocol));
         Ok(Job {
@@ -87,6 +83,9 @@ impl<'a> Job<'a> {
             simulation,
             options,
             scenario,
+            minimized,
+            trace,
+            drawing,
             report: report.transpose()?,
         })
     }
@@ -153,13 +152,14 @@ impl<'a> Job<'a> {
             Some(scenario) => scenario.clone(),
             None => simulation.scenario(seed, arguments.options_of(seed, &self.options))?,
         };
-        if let Some(file) = &arguments.minimize {
+        let mut file = arguments.scenario.as_deref();
+        if let Some(output) = &self.minimized {
             if let Some((small, violation)) = simulation.minimize(&shown)? {
-                scenario_file::save(&small, file)?;
+                output.write(scenario_file::text(&small)?)?;
                 if !arguments.json {
-                    print(&smaller(&shown, &small, &violation, file));
+                    print(&smaller(&shown, &small, &violation, output.path()));
                 }
-                shown = small;
+                (shown, file) = (small, Some(output.path()));
             } else {
                 say("no violation was found, so there is nothing to minimize");
             }
@@ -168,17 +168,16 @@ impl<'a> Job<'a> {
             return Ok(None);
         }
         let run = simulation.replay(&shown, true)?;
-        if let Some(file) = &arguments.trace {
-            scenario_file::write(file, diagram::text(&run.recorded.events))?;
+        if let Some(output) = &self.trace {
+            output.write(diagram::text(&run.recorded.events))?;
         }
-        if let Some(file) = &arguments.svg {
-            scenario_file::write(file, diagram::diagram(&shown.protocol, &run).svg())?;
+        if let Some(output) = &self.drawing {
+            output.write(diagram::diagram(&shown.protocol, &run).svg())?;
         }
         let Some(directory) = &self.report else {
             return Ok(None);
         };
-        let file = arguments.minimize.as_deref().or(arguments.scenario.as_deref());
-        let command = arguments.command(shown.seed, file.filter(|file| file.exists()));
+        let command = arguments.command(shown.seed, file);
         let report = directory.write(simulation.workload, &shown, &run, command)?;
         if directory.is_latest() {
             last_run::remember(&directory.path);

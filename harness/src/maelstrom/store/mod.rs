@@ -28,6 +28,8 @@ use crate::verdict::CheckKind;
 
 /// The folder of all runs.
 pub(crate) const FOLDER: &str = "store";
+/// The links in that folder to the newest run.
+const LINKS: [&str; 2] = ["current", "latest"];
 
 /// The place of one run.
 pub(crate) struct Store {
@@ -51,6 +53,11 @@ impl Store {
         }
     }
 
+    /// Fails if something else lies where [`Store::begin`] puts its links.
+    pub(crate) fn check_links() -> std::io::Result<()> {
+        (LINKS.iter()).try_for_each(|link| files::check_link(&Path::new(FOLDER).join(link)))
+    }
+
     /// Links to a new run directory, and to the logs of its nodes.
     ///
     /// # Errors
@@ -68,8 +75,7 @@ impl Store {
             }
             // Both at once, so that nobody takes an earlier run's results for those of one that crashed.
             let target = Path::new(&self.workload).join(run.file_name().unwrap_or_default());
-            files::point(Path::new(FOLDER), "current", &target)?;
-            files::point(Path::new(FOLDER), "latest", &target)
+            (LINKS.iter()).try_for_each(|link| files::point(Path::new(FOLDER), link, &target))
         };
         link().with_context(|| format!("can't make the links in `{FOLDER}`"))
     }

@@ -1,7 +1,7 @@
 //! Writes the archive of a bug report.
 
-use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
+use std::fs::File;
+use std::io::{self, BufWriter, Seek as _, Write};
 use std::path::Path;
 
 use anyhow::Context;
@@ -13,6 +13,7 @@ use tar::{Builder, EntryType, Header};
 
 use super::SMALL_PLAN;
 use super::programs::Programs;
+use crate::os::output::Output;
 use crate::os::safe_open::{Entry, entries, open_directory, open_in};
 use crate::os::tar_archive;
 use crate::run::directory::DIAGNOSTICS_FOLDER;
@@ -32,16 +33,16 @@ const REPLACED: [&str; 5] = [
 
 /// Writes these texts, the programs and the run below the folder `top`. Returns the files of the run that were too large.
 pub(super) fn write(
-    path: &Path,
+    output: &Output,
     top: &str,
     texts: &[(String, String)],
     programs: &Programs,
     run: &Path,
 ) -> anyhow::Result<Vec<String>> {
-    // Under this name it is not packed into itself, if it is written into the run.
-    let unfinished = path.with_file_name(format!(".{top}.tmp"));
+    // A failure must not leave half an archive.
+    let mut packed = tempfile::tempfile().context("can't create a temporary file")?;
     let write = || -> anyhow::Result<_> {
-        let file = BufWriter::new(File::create(&unfinished)?);
+        let file = BufWriter::new(&packed);
         let mut archive = Builder::new(GzEncoder::new(file, Compression::default()));
         for (name, text) in texts {
             tar_archive::append_text(&mut archive, &format!("{top}/{name}"), text)?;
@@ -61,11 +62,11 @@ pub(super) fn write(
         let mut left_out = Vec::new();
         append_run(&mut archive, &File::open(run)?, top, &mut left_out)?;
         archive.into_inner()?.finish()?.flush()?;
-        fs::rename(&unfinished, path)?;
         Ok(left_out)
     };
-    let written = write().inspect_err(|_| drop(fs::remove_file(&unfinished)));
-    written.with_context(|| format!("`{}` can't be written", path.display()))
+    let left_out = write().with_context(|| format!("`{}` can't be written", output.path().display()))?;
+    packed.rewind()?;
+    output.copy(packed).map(|()| left_out)
 }
 
 fn append_run(

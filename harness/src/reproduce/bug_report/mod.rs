@@ -29,6 +29,7 @@ use self::portable_plan::StoredPlan;
 use self::programs::Programs;
 use super::small_run::{self, SMALL_PLAN};
 use super::{exact_replay, on_ext4};
+use crate::os::output::{self, Kind, Output};
 use crate::os::{files, own_executable};
 use crate::run::directory::{DIAGNOSTICS_FOLDER, node_directory};
 use crate::run::finish::after_verdict::is_plain_pass;
@@ -93,6 +94,17 @@ pub(crate) fn write(run: &Report<'_>, into: &Path) -> Result<Written, Failure> {
 
 /// Tells the run in `directory`. The one in `found` has the checksums and the results of shrinking, and may be the same.
 fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) -> Result<Written, Failure> {
+    fs::create_dir_all(into)
+        .map_err(|error| usage!("--bug-report: `{}` can't be made: {error}", into.display()))?;
+    let claimed = output::numbered(&name(run), |name| {
+        let claim = |extension, kind| Output::claim(&into.join(format!("{name}.{extension}")), kind, &[]);
+        Ok((
+            name.to_owned(),
+            claim("md", Kind::BugReport)?,
+            claim("tar.gz", Kind::Archive)?,
+        ))
+    });
+    let (name, page_file, archive) = claimed.map_err(Failure::Usage)?;
     let at = |name: &str| Some(directory.join(name)).filter(|path| path.exists());
     let result = |name: &str| Some(found.join(name)).filter(|path| path.exists());
     let read = || -> anyhow::Result<_> {
@@ -133,7 +145,7 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
     let others = runs.into_iter().flatten().map(|path| (path, "run")).chain(homes);
     private_paths.extend(others.map(|(path, name)| (path.display().to_string(), name.to_owned())));
     let attached = Attachments {
-        archive: name(run),
+        archive: name,
         partita_version: env!("CARGO_PKG_VERSION").into(),
         schedule: smallest.in_words(small.is_some()),
         original: repeats.original,
@@ -182,11 +194,8 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
         texts.push((format!("run/{}", environment::FILE), text));
     }
 
-    fs::create_dir_all(into)
-        .map_err(|error| usage!("--bug-report: `{}` can't be made: {error}", into.display()))?;
-    let [page_path, archive] = ["md", "tar.gz"].map(|kind| into.join(format!("{}.{kind}", attached.archive)));
     let left_out = archive::write(&archive, &attached.archive, &texts, &programs, directory)?;
-    files::save(&page_path, page)?;
+    page_file.write(page)?;
 
     let mut warnings = warnings(run, &attached, used.is_some());
     warnings.extend(
@@ -194,7 +203,7 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
             .iter()
             .map(|name| format!("`{name}` is too large for the archive")),
     );
-    let bytes = fs::metadata(&archive).map_or(0, |archive| archive.len());
+    let bytes = fs::metadata(archive.path()).map_or(0, |archive| archive.len());
     if bytes > ATTACHMENT_MAX {
         warnings.push(format!(
             "the archive has {}, more than some trackers take",
@@ -202,8 +211,8 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
         ));
     }
     Ok(Written {
-        page: page_path,
-        archive,
+        page: page_file.path().to_owned(),
+        archive: archive.path().to_owned(),
         packed: programs.packed().map(|(path, _)| path.to_owned()).collect(),
         warnings,
     })

@@ -1,14 +1,12 @@
 //! Which of the user's files a run needs, where each goes in the archive, and whether it is still what the run had.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::File;
-use std::io::{self, BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_reports::bug_report::{Program, Supply};
-use sha2::{Digest as _, Sha256};
 
+use crate::os::files::sha256;
 use crate::registry::target_and_fault_lookup::folder_of_definition;
 use crate::run::cluster::program_fingerprints::sum;
 use crate::run::finish::used_files::{UsedFiles, named_by};
@@ -157,24 +155,6 @@ fn describe(path: &Path, name: String, supply: Supply, used: Option<&UsedFiles>)
         has_changed: digest.is_some() && then.is_some_and(|&then| then != sum(path).ok()),
         sha256: digest,
     }
-}
-
-fn sha256(path: &Path) -> io::Result<String> {
-    let (mut hasher, mut reader) = (
-        Sha256::new(),
-        BufReader::with_capacity(1 << 20, File::open(path)?),
-    );
-    while let bytes @ [_, ..] = reader.fill_buf()? {
-        hasher.update(bytes);
-        let read = bytes.len();
-        reader.consume(read);
-    }
-    Ok(hasher
-        .finalize()
-        .iter()
-        .map(|byte| format!("{byte:02x}"))
-        .collect::<Vec<_>>()
-        .concat())
 }
 
 #[cfg(test)]

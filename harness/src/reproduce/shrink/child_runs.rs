@@ -68,8 +68,8 @@ pub(crate) struct Options<'a> {
     pub(crate) original: PathBuf,
     /// Where to create run directories.
     pub(crate) runs_dir: PathBuf,
-    /// Where the smallest plan so far is kept.
-    pub(crate) file: PathBuf,
+    /// Keeps the text of the smallest plan so far.
+    pub(crate) save: &'a (dyn Fn(&str) -> anyhow::Result<()> + Sync),
     /// The folder in the original for a run of that plan.
     pub(crate) small_run: &'a str,
     /// How often to run the original plan first. If at all, its rate decides the number of tries.
@@ -300,7 +300,7 @@ impl Runner for ChildRuns<'_> {
         let text = plan.stored()?;
         let _ = files::write(&self.options.original, SMALL_PLAN, &text);
         Self::record_rate(&self.options.original, "small", again);
-        files::save(&self.options.file, text)
+        (self.options.save)(&text)
     }
 
     fn keep_run(&self, Failing { plan, sighting, .. }: &Failing) -> Option<PathBuf> {

@@ -199,10 +199,11 @@ impl Triage<'_> {
             .filter(|it| it.matches(case));
         let mut known = Vec::from_iter(alike.flat_map(Suppression::triggers).cloned());
         known.sort_by_key(|it| with_milder(it).len());
+        let file = run.join(&case.plan);
         let options = Options {
             original: run.to_owned(),
             runs_dir: run.join(files::SHRINKING),
-            file: run.join(&case.plan),
+            save: &|plan| files::save(&file, plan),
             small_run: case.plan.trim_end_matches(".toml"),
             repeats: 0,
             tries: TRIES,

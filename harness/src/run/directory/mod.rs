@@ -15,7 +15,7 @@ use anyhow::Context;
 use partita_nemesis::diagnostics::{DATA_AT_CRASH, EARLIER_CRASHES};
 use partita_reports::run::RunFile;
 
-use crate::os::files::{DYING, create_unique, point_latest, remove};
+use crate::os::files::{DYING, check_link, create_unique, point_latest, remove};
 use crate::plan::{Plan, RunRequest};
 use crate::script::{self, modules::with_modules};
 use crate::text::units::stamp;
@@ -47,6 +47,7 @@ pub(crate) fn create(
         let remedy = location.name.map_or("; name another with --runs-dir", |_| "");
         format!("can't create a run directory in `{}`{remedy}", runs.display())
     };
+    check_link(&runs.join("latest"))?;
     fs::create_dir_all(runs).with_context(cannot)?;
     let runs = runs.canonicalize().with_context(cannot)?;
     let directory = create_unique(&runs, location.name.unwrap_or(&usual)).with_context(cannot)?;

@@ -86,10 +86,9 @@ pub(crate) fn calibrate(
         return Err(usage!("--seeds and --runs are both 0, so there is nothing to do"));
     }
     let now = SystemTime::now();
-    let directory = settings
-        .runs_dir
-        .join(format!("calibration-{}", units::stamp(now)));
-    std::fs::create_dir_all(&directory).with_context(|| format!("can't create {}", directory.display()))?;
+    let (runs, name) = (&settings.runs_dir, format!("calibration-{}", units::stamp(now)));
+    let directory = std::fs::create_dir_all(runs).and_then(|()| files::create_unique(runs, &name));
+    let directory = directory.with_context(|| format!("can't create a directory in `{}`", runs.display()))?;
     let mut results = Calibration {
         format: 1,
         version: env!("CARGO_PKG_VERSION"),

@@ -50,10 +50,11 @@ pub(crate) fn reproduce(
     if time.is_zero() {
         return Ok(Reproduction::default());
     }
+    let file = dir.path.join(SMALL_PLAN);
     let options = Options {
         original: finding.outcome.run_dir.clone(),
         runs_dir: dir.path.join(crate::os::files::SHRINKING),
-        file: dir.path.join(SMALL_PLAN),
+        save: &|plan| crate::os::files::save(&file, plan),
         small_run: small_run::FOLDER,
         repeats: REPLAYS,
         tries: TRIES,
@@ -79,6 +80,6 @@ pub(crate) fn reproduce(
     Ok(Reproduction {
         hits: shrinking.repeats.hits,
         runs: shrinking.repeats.runs,
-        small: shrunk.map(|shrunk| (shrunk, options.file)),
+        small: shrunk.map(|shrunk| (shrunk, file.clone())),
     })
 }
