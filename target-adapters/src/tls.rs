@@ -87,8 +87,9 @@ pub(crate) fn from_environment(
     };
     let (verify, is_required) = match asked.to_lowercase().replace('_', "-").as_str() {
         "" if roots.is_some() => (Verify::AuthorityAndName(needed()?), true),
-        "" | "disable" | "disabled" | "allow" => return Ok(None),
-        "prefer" | "preferred" => (Verify::Nothing, false),
+        "disable" | "disabled" => return Ok(None),
+        // The default of libpq and of MySQL's client. Unlike libpq, we never try again without TLS, which would expose the password.
+        "" | "allow" | "prefer" | "preferred" => (Verify::Nothing, false),
         "require" | "required" => (roots.map_or(Verify::Nothing, Verify::Authority), true),
         "verify-ca" => (Verify::Authority(needed()?), true),
         "verify-full" | "verify-identity" => (Verify::AuthorityAndName(needed()?), true),
@@ -130,7 +131,8 @@ fn roots(path: &Path) -> Result<RootCertStore, String> {
     Ok(roots)
 }
 
-/// Databases let their users choose how much is checked. Signatures of the handshake always are.
+/// Databases let their users choose how much is checked. Where any certificate will do, so will any signature: checking that would only refuse
+/// certificates of X.509 version 1, which many servers have.
 #[derive(Debug)]
 struct Verifier {
     chain: Option<Arc<WebPkiServerVerifier>>,
@@ -165,6 +167,9 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        if self.chain.is_none() {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
         crypto::verify_tls12_signature(
             message,
             certificate,
@@ -179,6 +184,9 @@ impl ServerCertVerifier for Verifier {
         certificate: &CertificateDer<'_>,
         signed: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
+        if self.chain.is_none() {
+            return Ok(HandshakeSignatureValid::assertion());
+        }
         crypto::verify_tls13_signature(
             message,
             certificate,
@@ -191,5 +199,16 @@ impl ServerCertVerifier for Verifier {
         self.provider
             .signature_verification_algorithms
             .supported_schemes()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn without_any_variable_tls_is_used_where_the_server_offers_it() {
+        let secure = from_environment(["PARTITA_VARIABLE_THAT_IS_NOT_SET"; 4]).unwrap();
+        assert!(secure.is_some_and(|it| !it.is_required));
     }
 }

@@ -124,7 +124,8 @@ fn postgres_is_verified_as_far_as_the_mode_says() {
                 "UnknownIssuer",
             ),
             ("localhost", "PGSSLMODE=verify-full", "set PGSSLROOTCERT"),
-            ("localhost", "", "no encryption"),
+            ("localhost", "", ""),
+            ("localhost", "PGSSLMODE=disable", "no encryption"),
         ],
     );
 }
@@ -161,7 +162,8 @@ fn mysql_takes_a_password_and_tls() {
                 "Access denied",
             ),
             ("localhost", "MYSQL_SSL_CA=other.pem", "UnknownIssuer"),
-            ("localhost", "", "Access denied"),
+            ("localhost", "", ""),
+            ("localhost", "MYSQL_SSL_MODE=DISABLED", "Access denied"),
         ],
     );
 }
