@@ -197,6 +197,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
             let (jobs, are_remote) = (arguments.jobs.map(usize::from), arguments.machines.are_remote());
             let mut plan =
                 hunt::options::check(&request, names_faults, jobs, are_remote).map_err(Failure::Usage)?;
+            crate::plan::data_loss::check(&plan).map_err(Failure::Usage)?;
             if plan.is_sql() && !given.contains("time_limit_ms") && plan.time_limit_ms == RUN_SECONDS * 1000 {
                 plan = hunt::plan(RunRequest {
                     time_limit_ms: Some(hunt::sql::RUN_MS),
@@ -230,6 +231,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         }
     };
     let mut hunt = hunt.map_err(Failure::Usage)?.with_possible_faults()?;
+    crate::plan::data_loss::check(&hunt.plan).map_err(Failure::Usage)?;
     if arguments.shard.is_none() {
         hunt.suppress(known::read(&known::file(hunt.plan.target_as_named())).map_err(Failure::Usage)?);
     }

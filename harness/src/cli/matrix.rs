@@ -64,7 +64,11 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             print(&list(&dir.matrix, &dir.to_do()));
             return Ok(Verdict::Valid);
         }
-        Some(directory) => matrix::resume(directory).map_err(Failure::Usage)?,
+        Some(directory) => {
+            let dir = matrix::resume(directory).map_err(Failure::Usage)?;
+            check_data_loss(&dir.matrix)?;
+            dir
+        }
         None => {
             let machines = &arguments.machines;
             // What this machine lacks says nothing about the others.
@@ -83,6 +87,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
                 }
                 return Ok(Verdict::Valid);
             }
+            check_data_loss(&matrix)?;
             let given = arguments.dir.as_deref();
             if machines.are_remote() {
                 let report = |progress: Progress<'_>| match progress {
@@ -124,10 +129,6 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         ));
     }
     let requests = stored_requests(&dir);
-    let plans = requests
-        .values()
-        .filter_map(|it| crate::plan::Plan::settled(it.clone()).ok());
-    plans.for_each(|it| crate::run::progress::warn_of_undoing(&it));
     scheduler::run_all(&mut dir, &requests, &|number, done| {
         if !arguments.json {
             say(&line(&format!("{}/{all}", number + 1), done));
@@ -144,6 +145,12 @@ fn stored_requests(dir: &MatrixDir) -> BTreeMap<usize, RunRequest> {
         Some((number, run_options::parse_command(words).ok()?))
     };
     dir.to_do().into_iter().filter_map(request).collect()
+}
+
+fn check_data_loss(matrix: &MatrixRun) -> Result<(), Failure> {
+    let commands = matrix.tests.iter().filter_map(|test| test.tries.first());
+    let mut requests = commands.filter_map(|words| run_options::parse_command(words).ok());
+    (requests.try_for_each(|it| crate::plan::data_loss::check_request(&it))).map_err(Failure::Usage)
 }
 
 fn finish(arguments: &Arguments, dir: &MatrixDir) -> Result<Verdict, Failure> {

@@ -90,6 +90,10 @@ pub(crate) struct Arguments {
     /// (internal) End when our parent, this process, ends
     #[arg(long, global = true, hide = true, value_name = "PID")]
     with_parent: Option<i32>,
+    /// Confirm steps that destroy other people's data in an attached cluster
+    // The help of `--attach` names it. As it is hidden, `partita.toml` can't give it for every later command.
+    #[arg(long, global = true, hide = true)]
+    allow_data_loss: bool,
     /// Ignore `partita.toml` and `PARTITA_RUNS_DIR`
     #[arg(long, global = true, help_heading = terminal::HEADING)]
     no_config: bool,
@@ -283,6 +287,10 @@ fn execute(words: &[OsString]) -> Result<u8, Failure> {
     #[cfg(target_os = "linux")]
     if let Some(parent) = arguments.with_parent {
         crate::run::subprocess::end_with(parent);
+    }
+    #[cfg(target_os = "linux")]
+    if arguments.allow_data_loss {
+        crate::plan::data_loss::allow();
     }
     let done = match arguments.verb {
         Verb::Run(arguments) => run::main(*arguments),

@@ -172,6 +172,7 @@ pub(super) struct Results<'a> {
 pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Failure> {
     let began = Instant::now();
     let quiet = results.quiet || results.json;
+    crate::plan::data_loss::check(plan).map_err(Failure::Usage)?;
     raise_descriptor_limit(plan);
     let programs = Programs::locate(plan)?;
     start_logging();
@@ -196,7 +197,6 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
         store.begin(&run.directory, &plan.nodes)?;
     }
     last_run::remember(&run.directory);
-    crate::run::progress::warn_of_undoing(plan);
     if !quiet {
         announce(plan, &run.programs, &run.identity(None), &run.directory);
     }

@@ -21,7 +21,7 @@ use crate::check::input::InputOptions;
 use crate::os::output::{Kind, Output};
 use crate::os::own_executable::{quoted, quoted_path};
 use crate::plan::variables::{by_name, split};
-use crate::plan::{Plan, Step};
+use crate::plan::{Plan, Step, data_loss};
 use crate::reproduce::replay::Original;
 use crate::reproduce::shrink::{self, Options, Shrinking, Shrunk, Tally, Totals, history};
 use crate::reproduce::small_run;
@@ -235,6 +235,7 @@ fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
             ));
         }
     }
+    data_loss::check(&plan).map_err(Failure::Usage)?;
     let output = out(arguments, ("small-plan", "toml"), Kind::Plan)?;
     let jobs = match (arguments.jobs.map(usize::from), plan.virtual_time) {
         (None, true) => crate::os::jobs::cores(),

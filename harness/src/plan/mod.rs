@@ -23,6 +23,7 @@ mod attach_syntax;
 mod checks;
 mod cold_keys;
 mod command_line;
+pub(crate) mod data_loss;
 mod expected;
 pub(crate) mod failpoints;
 mod fault_triggers;

@@ -34,17 +34,6 @@ impl Plan {
         self.entries.iter().any(|it| rewinds(*it))
     }
 
-    /// Says which planned fault undoes data in a cluster that already runs, if any.
-    pub(crate) fn undoing_of_others(&self) -> Option<String> {
-        let mut faults = self.entries.iter().filter(|_| self.placement.is_attached());
-        faults.find(|it| rewinds(**it)).map(|it| {
-            format!(
-                "`{}` will take the attached cluster back to a backup, which undoes the later writes of all its users; Ctrl-C skips that",
-                it.name()
-            )
-        })
-    }
-
     /// Whether its history can be judged across such a fault.
     pub(crate) fn bears_rewinds(&self) -> bool {
         REWOUND_WORKLOADS.contains(&self.workload.name())
@@ -113,30 +102,6 @@ mod tests {
         assert!(error.contains("would leave a single member"), "{error}");
         asked("zookeeper --nemesis membership:remove-one").unwrap();
         asked("etcd --nemesis membership:grow").unwrap();
-    }
-
-    #[test]
-    fn only_a_restore_can_undo_the_data_of_an_attached_cluster() {
-        use FaultRole::{DiskLoss, FileDamage, Rejoin};
-        for &fault in fault::ALL {
-            let facts = fault.facts();
-            let undoes = rewinds(fault)
-                || facts.needs_disks
-                || [DiskLoss, FileDamage, Rejoin]
-                    .iter()
-                    .any(|it| fault::roles(fault).contains(it));
-            let is_possible = facts
-                .networks
-                .contains(&partita_nemesis::sandbox::NetworkKind::Attached)
-                || facts.on_containers.is_some();
-            assert_eq!(
-                undoes && is_possible,
-                fault.name() == "restore",
-                "{}",
-                fault.name()
-            );
-        }
-        assert_eq!(asked("etcd --nemesis restore").unwrap().undoing_of_others(), None);
     }
 
     #[test]

@@ -62,7 +62,8 @@ pub(crate) struct RunRequest {
     pub(crate) checkout: Option<PathBuf>,
     /// Test a cluster that already runs, as in n1=127.0.0.1:2379,n2=db2:2379. Use a test cluster: the run leaves its keys
     /// there, under a prefix of its own. Addresses get no faults by default; for Partita's own faults, name containers:
-    /// n1=docker:NAME, n1=pod:NAMESPACE/NAME, compose:PROJECT or pods:NAMESPACE/LABEL=VALUE
+    /// n1=docker:NAME, n1=pod:NAMESPACE/NAME, compose:PROJECT or pods:NAMESPACE/LABEL=VALUE. A restore or a compaction affects
+    /// all users of the cluster, and needs --allow-data-loss
     #[arg(
         long,
         value_name = "NODE=ADDRESS",

@@ -181,7 +181,7 @@ pub(crate) fn fitting_workloads(
         ),
         (true, Some(workload)) => bail!(
             "every workload that fits target `{}` compacts, which discards the history of all keys of the attached cluster: \
-             if that is fine, name one, such as `{}`",
+             if that is fine, name one, such as `{}`, and add --allow-data-loss",
             target.name(),
             workload.name()
         ),

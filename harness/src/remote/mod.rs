@@ -145,7 +145,11 @@ impl Work {
     /// The words that all shards have, if they find the file under this name.
     fn arguments(&self, file: &str) -> Vec<String> {
         let command = self.command.iter().copied().chain([file]).map(str::to_owned);
-        command.chain(self.options.iter().cloned()).collect()
+        let confirmation = crate::plan::data_loss::option().map(str::to_owned);
+        command
+            .chain(self.options.iter().cloned())
+            .chain(confirmation)
+            .collect()
     }
 
     fn shard(&self, index: usize) -> Shard {

@@ -96,7 +96,7 @@ pub(crate) fn replay(
     words.extend(plan.virtual_time.then_some(OsStr::new("--keep-data")));
     let was_invalid = original.as_ref().is_some_and(|it| it.verdict == Verdict::Invalid);
     words.extend(was_invalid.then_some(OsStr::new("--confirmed")));
-    crate::run::progress::warn_of_undoing(&plan);
+    crate::plan::data_loss::check(&plan).map_err(Failure::Usage)?;
     let timeout = subprocess::run_timeout(&plan);
     let (mut counts, mut runs) = (Counts::default(), Vec::new());
     counts.compared = exact_replay::what_was_compared(&run, &plan);

@@ -1,7 +1,7 @@
 //! Shows the progress of a run (one updating line on a terminal, plain lines elsewhere), and handles Ctrl-C.
 
 use std::io::{self, IsTerminal, Write};
-use std::sync::{Arc, Mutex, Once, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context;
@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
-use crate::plan::Plan;
 use crate::run::lock;
 use crate::text::console;
 use crate::text::units;
@@ -207,14 +206,6 @@ impl Progress {
         if !self.0.quiet {
             line(self.0.terminal, text);
         }
-    }
-}
-
-/// Says that the plan will undo data that is not ours, if so. A command says that once, and even if it is to be quiet.
-pub(crate) fn warn_of_undoing(plan: &Plan) {
-    static SAID: Once = Once::new();
-    if let Some(warning) = plan.undoing_of_others() {
-        SAID.call_once(|| line(false, &format!("warning: {warning}")));
     }
 }
 

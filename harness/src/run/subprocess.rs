@@ -163,6 +163,7 @@ pub(crate) fn use_environment_of(run: &Path) -> anyhow::Result<()> {
 pub(crate) fn ours(mut command: Command, arguments: &[&OsStr]) -> Command {
     command.args(arguments);
     command.args(["--with-parent", &std::process::id().to_string()]);
+    command.args(crate::plan::data_loss::option());
     // The parent writes one summary for all of its runs.
     command.env_remove(STEP_SUMMARY);
     command
@@ -240,7 +241,6 @@ pub(crate) fn run(
     time: Duration,
     is_cancelled: &dyn Fn() -> bool,
 ) -> anyhow::Result<Outcome> {
-    super::progress::warn_of_undoing(plan);
     let cannot = || format!("can't write to `{}`", runs_dir.display());
     fs::create_dir_all(runs_dir).with_context(cannot)?;
     // Another process or thread may use the same directory.

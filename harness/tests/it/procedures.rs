@@ -125,7 +125,7 @@ impl Drop for Server {
 }
 
 #[test]
-fn a_signal_skips_the_restore_of_which_an_attached_run_has_warned() {
+fn the_restore_of_an_attached_cluster_needs_a_confirmation_and_a_signal_skips_it() {
     let (_turn, home, port) = (turn(), Folder::new(), free_port());
     let (log, runs) = (home.path().join("log"), home.path().join("runs"));
     let calls = DEFINITION.lines().find(|it| it.starts_with("list")).unwrap();
@@ -153,6 +153,7 @@ fn a_signal_skips_the_restore_of_which_an_attached_run_has_warned() {
             "s.toml",
             "--time-limit",
             "1h",
+            "--allow-data-loss",
             "--json",
         ])
         .current_dir(home.path())
@@ -169,13 +170,37 @@ fn a_signal_skips_the_restore_of_which_an_attached_run_has_warned() {
         let told = printed(&run);
         assert!(fs::read_to_string(&log).unwrap().starts_with(&before), "{told}");
         assert_eq!(run.status.code(), Some(3), "{told}");
-        for sentence in [
-            "warning: `restore` will take the attached cluster back",
-            "the run ended before a backup was restored",
-        ] {
-            assert!(told.contains(sentence), "{told}");
-        }
+        assert!(
+            told.contains("the run ended before a backup was restored"),
+            "{told}"
+        );
     }
+    let expect = |line: &str, is_refused: bool| {
+        let mut command = partita(&Vec::from_iter(line.split(' ')));
+        let output = command.current_dir(home.path()).output().unwrap();
+        let told = printed(&output);
+        assert_eq!(
+            told.contains("add --allow-data-loss"),
+            is_refused,
+            "{line}: {told}"
+        );
+        assert_eq!(output.status.code() == Some(254), is_refused, "{line}: {told}");
+    };
+    let matrix = "[[runs]]\ntargets = ['kv.toml']\nworkloads = ['list']\nfaults = ['restore']\nseeds = 1\noptions = '--time-limit 8s'";
+    fs::write(home.path().join("m.toml"), matrix).unwrap();
+    fs::remove_file(home.path().join("backup")).unwrap();
+    for line in [
+        "run kv.toml --nemesis restore",
+        "run --plan runs/latest/plan.toml",
+        "replay runs/latest",
+        "hunt kv.toml --nemesis restore",
+        "matrix m.toml",
+    ] {
+        expect(line, true);
+    }
+    assert!(!home.path().join("backup").exists());
+    expect("matrix m.toml --allow-data-loss", false);
+    assert!(home.path().join("backup").exists());
 }
 
 #[test]

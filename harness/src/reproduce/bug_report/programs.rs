@@ -177,7 +177,7 @@ mod tests {
         ] {
             fs::write(at(name), text).unwrap();
         }
-        File::create(at("test/server"))
+        fs::File::create(at("test/server"))
             .unwrap()
             .set_len(PACKED_MAX)
             .unwrap();
