@@ -72,7 +72,6 @@
 //! | re-check the proof of a pass | [`verify`], which shares no code with the search |
 //! | find mistakes in the test itself | [`lint()`] |
 //! | measure how far a history is from linearizable | [`severity`] |
-//! | count the faults and outages of a test run, and find whether a pass is weak | [`run`] |
 //! | specify your own object | [`model::Specification`] and `examples/own_model.rs` |
 //! | check your own property of a whole history | [`HistoryChecker`] |
 //!
@@ -92,7 +91,7 @@
 //! | `minimise`, `severity`, `explain`, `lints` | what is said about a violation, and about the test |
 //! | `sequential` | sequential consistency of all keys together |
 //! | `registry` | pairs each model with its algorithms and explanations |
-//! | `checking`, `online`, `interpret`, `assertion`, `run` | the entry points |
+//! | `checking`, `online`, `interpret`, `assertion` | the entry points |
 
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
@@ -127,7 +126,6 @@ mod per_key_specification;
 mod prose;
 mod registry;
 pub mod revisions;
-pub mod run;
 mod search;
 mod sequential;
 pub mod severity;

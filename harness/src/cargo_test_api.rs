@@ -307,7 +307,7 @@ impl Run {
 
 impl fmt::Display for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match partita_reports::load(self.directory()) {
+        match partita_stored_run::load(self.directory()) {
             Ok(run) => f.write_str(&partita_reports::text(&run, WIDTH, false)),
             Err(error) => {
                 let Outcome { reason, command, .. } = &self.outcome;

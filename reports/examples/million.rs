@@ -10,7 +10,8 @@ use std::io::{BufReader, BufWriter, Error, Write as _};
 
 use partita_checker::{Analysis, Model, Options, check};
 use partita_history::{History, jsonl};
-use partita_reports::{Run, html};
+use partita_reports::html;
+use partita_stored_run::Run;
 
 const OPERATIONS: u64 = 1_000_000;
 const CLIENTS: u64 = 10;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 #[path = "../tests/reports/sample/mod.rs"]
 mod sample;
 
-fn main() -> Result<(), partita_reports::LoadError> {
+fn main() -> Result<(), partita_stored_run::LoadError> {
     let directory = PathBuf::from(
         std::env::args()
             .nth(1)

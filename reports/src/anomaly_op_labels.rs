@@ -4,9 +4,9 @@
 use partita_checker::model::Specification;
 use partita_checker::{Anomaly, Model, Options};
 use partita_history::{OpId, Operation, Outcome, Value};
+use partita_stored_run::Run;
 
 use crate::display;
-use crate::load_run::Run;
 use crate::transaction_labels::{self, KeyFilter};
 
 /// The longest text of a transaction, in characters.

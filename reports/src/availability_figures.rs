@@ -1,12 +1,10 @@
 //! Availability figures of a run, for comparing it with another: outages and changes of leader.
 
-use partita_checker::run::all_and_write_outages;
-
 use std::path::Path;
 
-use crate::load::load;
-use crate::load_run::{LoadError, Run};
-use crate::timeline::Timeline;
+use partita_stored_run::measures::all_and_write_outages;
+use partita_stored_run::timeline::Timeline;
+use partita_stored_run::{LoadError, Run, load};
 
 /// How stable the leadership of a cluster was.
 #[derive(Clone, Copy, Debug, PartialEq)]

@@ -3,8 +3,8 @@
 use partita_checker::{Analysis, Verdict};
 pub(crate) use partita_history::printable;
 use partita_history::{Operation, Outcome, Value};
+use partita_stored_run::FaultCount;
 
-use crate::run::FaultCount;
 use crate::transaction_labels::KeyFilter;
 
 /// The longest value that is written out, in characters.
@@ -323,7 +323,7 @@ pub(crate) fn rate(per_second: f64) -> String {
 }
 
 /// The achieved rate, compared with the requested one.
-pub(crate) fn rates(rate_of: &crate::run::Rate) -> String {
+pub(crate) fn rates(rate_of: &partita_stored_run::Rate) -> String {
     let asked = if rate_of.asked > 0.0 {
         format!(
             " of {} requested ({:.0} %)",

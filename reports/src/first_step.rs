@@ -2,9 +2,9 @@
 
 use partita_checker::{Analysis, Verdict};
 use partita_history::ordered_map::RESTART;
+use partita_stored_run::Listed;
 
 use crate::report::Report;
-use crate::violations::Listed;
 
 /// The checks that see a node take a wrong step. The others see what has come of one.
 const STEPS: [&str; 6] = [

@@ -2,11 +2,12 @@
 
 use partita_checker::{Analysis, Anomaly, Verdict};
 use partita_history::clock;
+use partita_stored_run::CRASH;
 
 use crate::cause::standing;
 use crate::display;
 use crate::report::Report;
-use crate::run::CRASH;
+use crate::run_words::RunWords;
 
 const DIVERGED: &str = "Diverged replicas.";
 

@@ -3,9 +3,9 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use partita_history::is_printable;
+use partita_stored_run::Run;
 use sha2::{Digest, Sha256};
 
-use crate::load_run::Run;
 use crate::report::Report;
 use crate::{markup, view};
 
@@ -74,7 +74,10 @@ fn render(run: &Report<'_>) -> String {
     let contents = view::contents(run);
     // A struct of strings and numbers always has a JSON form.
     let data = escape_json(&serde_json::to_string(&contents.page).unwrap_or_default());
-    let messages = run.messages.as_ref().map(|diagram| diagram.figure(run));
+    let messages = run
+        .messages
+        .as_ref()
+        .map(|diagram| crate::view::sequence_diagram::figure(diagram, run));
     let body = format!(
         r#"<main id="page"></main>
 <div id="messages" hidden>{messages}</div>

@@ -1,13 +1,13 @@
 //! The verdict of a run as JUnit XML, for CI systems.
 
 use partita_checker::{Analysis, Anomaly, Verdict};
+use partita_stored_run::{Run, RunFile};
 
 use crate::display;
 use crate::headline::{self, Headline};
 use crate::junit_xml::{Outcome, Suite};
-use crate::load_run::Run;
 use crate::report::Report;
-use crate::run::RunFile;
+use crate::run_words::RunWords;
 
 /// `junit.xml`: one test case for each check, and one named `exercised` that says whether enough was tested.
 ///

@@ -14,15 +14,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 
-use partita_checker::run::Writes;
 use partita_history::fault_span::Injection;
 use partita_history::{FaultEvent, Operation, Outcome};
+use partita_stored_run::history_queries::{began, were};
+use partita_stored_run::measures::Writes;
+use partita_stored_run::timeline::{Timeline, is_pause, leads, with_pauses};
+use partita_stored_run::{Metric, Run};
 
 use crate::anomaly_context::{self, NoMajority};
-use crate::history_queries::{began, were};
-use crate::load_run::Run;
-use crate::run::Metric;
-use crate::timeline::{Timeline, is_pause, leads, with_pauses};
 
 /// Why a leadership ended.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -24,83 +24,42 @@
 //!
 //! No verdict is decided here, and no fate of an item: both come from the checker.
 
+#![expect(missing_docs, reason = "the crate is internal")]
+
 mod anomaly_context;
 mod anomaly_op_labels;
 mod availability_figures;
-#[doc(hidden)]
 pub mod bug_report;
-#[doc(hidden)]
 pub mod cause;
-mod clues;
 mod columns;
-pub mod compression;
-#[doc(hidden)]
-pub mod crash_between;
-mod deprecated;
 mod display;
-#[doc(hidden)]
-pub mod fault_names;
 mod first_step;
-#[doc(hidden)]
-pub mod groups;
 mod headline;
-mod history_queries;
-#[doc(hidden)]
-pub mod hit;
 mod html;
 mod item_table;
 mod junit;
 pub mod junit_xml;
 mod leadership;
-mod load;
-mod load_run;
-#[doc(hidden)]
-pub mod log_times;
-mod log_timestamps;
 mod markdown;
 pub mod markup;
-mod missed_operation;
 mod missing_failover;
-#[doc(hidden)]
-pub mod node_record;
-mod old_run_formats;
 mod report;
-#[doc(hidden)]
-pub mod resources;
-pub mod run;
-mod run_file;
+mod run_words;
 mod save_reports;
 pub mod sequence;
-mod shown_group;
-mod summary_from_history;
 mod svg;
 mod terminal_summary;
-#[doc(hidden)]
-pub mod timeline;
 mod transaction_labels;
 mod view;
-#[doc(hidden)]
-pub mod violations;
 
-#[doc(hidden)]
 pub use anomaly_context::undelivered::undelivered_write;
 pub use availability_figures::{Availability, Leadership, availability, leadership};
-#[expect(deprecated, reason = "their released paths")]
-pub use deprecated::{elected, lines, tested};
 pub use html::html;
 pub use junit::junit;
-pub use load::{load, load_judged};
-#[doc(hidden)]
-pub use load_run::read_records;
-pub use load_run::{LoadError, NodeLog, Run, history};
-pub use log_timestamps::logged_us;
 pub use markdown::markdown;
-pub use markup::escape as escaped;
 pub use missing_failover::no_failover;
-pub use old_run_formats::{FINAL_READS_BEGAN, TIME_ZERO};
 pub use report::Report;
 pub use save_reports::{write, write_findings, write_loaded};
 pub use svg::{order, svg};
-#[doc(hidden)]
 pub use terminal_summary::Screen;
 pub use terminal_summary::{Part, text, text_part};

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use partita_checker::{Analysis, Anomaly, Severity, Verdict};
+use partita_stored_run::{Run, STACK, Summary};
 
 use crate::anomaly_context;
 use crate::cause::picture::picture;
@@ -10,11 +11,10 @@ use crate::cause::standing::standing;
 use crate::display;
 use crate::headline::{self, Headline};
 use crate::item_table::{self, ItemTable, Line};
-use crate::load_run::Run;
 use crate::markup::{escape_markdown as plain, fence};
 use crate::missing_failover::failover_note;
 use crate::report::Report;
-use crate::run::{STACK, Summary};
+use crate::run_words::RunWords;
 
 /// How many violations are shown in full.
 const ANOMALIES_MAX: usize = 3;

@@ -2,11 +2,11 @@
 //! replicated systems lose data.
 
 use partita_checker::Verdict;
+use partita_stored_run::Run;
+use partita_stored_run::timeline::Timeline;
 
 use crate::display;
 use crate::leadership::{End, Gap, leadership};
-use crate::load_run::Run;
-use crate::timeline::Timeline;
 
 /// A note to show beside the verdict, if faults took the leader away and no other node ever led. Returns `None` for a run
 /// that found a violation or failed, which has more urgent news.
@@ -19,7 +19,11 @@ pub(crate) fn failover_note(run: &Run, timeline: &Timeline) -> Option<String> {
         return None;
     }
     // Other groups may have failed over.
-    if run.summary.facts.contains_key(crate::shown_group::SHOWN) {
+    if run
+        .summary
+        .facts
+        .contains_key(partita_stored_run::shown_group::SHOWN)
+    {
         return None;
     }
     let led = leadership(run, timeline, timeline.samples.last()?.time)?;
@@ -38,7 +42,7 @@ pub(crate) fn failover_note(run: &Run, timeline: &Timeline) -> Option<String> {
         ms @ ..1_000 => format!("{ms} ms"),
         ms => display::duration(ms),
     };
-    let advice = match run.summary.facts.contains_key(crate::run::LONG_OUTAGE) {
+    let advice = match run.summary.facts.contains_key(partita_stored_run::LONG_OUTAGE) {
         true => "",
         false => {
             " Make faults last longer than the system needs to replace it, with a longer --nemesis-interval."

@@ -6,14 +6,15 @@ use std::sync::OnceLock;
 
 use partita_checker::findings::{Findings, SqlLife};
 use partita_checker::{Analysis, Anomaly, Verdict};
+use partita_stored_run::cause::Clues;
+use partita_stored_run::timeline::Timeline;
+use partita_stored_run::{
+    FORMAT, Listed, LoadError, Run, RunFile, Summary, WARNINGS, old_run_formats, read_json, violations,
+};
 use serde::{Deserialize, Serialize};
 
-use crate::clues::Clues;
-use crate::load_run::{LoadError, Run, read_json};
-use crate::run::{FORMAT, RunFile, Summary, WARNINGS};
-use crate::timeline::Timeline;
-use crate::violations::{self, Listed};
-use crate::{display, old_run_formats};
+use crate::display;
+use crate::run_words::RunWords;
 
 /// How many figures of a check are shown.
 const FIGURES_MAX: usize = 20;

@@ -5,11 +5,9 @@ use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use partita_checker::findings::Findings;
+use partita_stored_run::{LoadError, Run, RunFile, load};
 
-use crate::load::load;
-use crate::load_run::{LoadError, Run};
 use crate::report::{Report, StoredFindings};
-use crate::run::RunFile;
 
 /// Reads a run directory, and writes its reports into it: see [`write_loaded`].
 ///

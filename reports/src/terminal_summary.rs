@@ -7,15 +7,16 @@ use std::fmt::Write as _;
 use partita_checker::{Analysis, Model, Severity, Verdict};
 
 pub use self::screen::Screen;
+use partita_stored_run::{Run, RunFile, STACK, times};
+
 use crate::anomaly_context;
 use crate::cause::standing::standing;
 use crate::display;
 use crate::headline::{self, Headline};
 use crate::item_table;
-use crate::load_run::Run;
 use crate::missing_failover::failover_note;
 use crate::report::Report;
-use crate::run::{RunFile, STACK, times};
+use crate::run_words::RunWords;
 
 /// The narrowest text that is still laid out, in columns.
 const WIDTH_MIN: usize = 40;

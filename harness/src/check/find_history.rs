@@ -5,8 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{anyhow, bail};
-use partita_reports::compression;
-use partita_reports::run::RunFile;
+use partita_stored_run::{RunFile, compression};
 
 /// The names that Partita and Jepsen give a history. Each may also end in `.gz`.
 const HISTORIES: [&str; 6] = [

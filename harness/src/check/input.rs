@@ -9,8 +9,7 @@ use anyhow::{Context, anyhow, bail, ensure};
 use partita_checker::{FailMeaning, InitialState, Model, NilReads, Options, STRONG_SESSION_CAUSAL};
 use partita_history::History;
 use partita_history::format::{self, Columns, Format, Functions, Together};
-
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 
 use super::choose_model::Interpretation;
 use super::detect_jepsen_workload::StoredTest;
@@ -152,7 +151,7 @@ impl InputOptions {
         if let Some(initial) = initial {
             initial.assume(&history, &mut options);
         }
-        let nothing_succeeded = partita_checker::run::nothing_succeeded_under_faults(&history);
+        let nothing_succeeded = partita_stored_run::measures::nothing_succeeded_under_faults(&history);
         let isolation = self.consistency.and_then(Consistency::isolation);
         if isolation.is_some() {
             // That model stands for the run's level, which this one replaces.

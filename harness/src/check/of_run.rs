@@ -5,11 +5,11 @@ use std::path::Path;
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Verdict, Witness};
 use partita_history::History;
-use partita_reports::run::{OUTAGE, WARNINGS};
+use partita_stored_run::secrets::Secrets;
+use partita_stored_run::{OUTAGE, WARNINGS};
 
 use crate::judge::history::Checkers;
 use crate::verdict::CheckKind;
-use crate::verdict::secrets::Secrets;
 
 /// The results of all checks of a file or a run.
 #[derive(Default)]

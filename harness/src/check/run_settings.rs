@@ -6,13 +6,12 @@ use std::path::Path;
 
 use partita_checker::Model;
 use partita_checker::transactions::Level;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 use partita_workloads::ordered_map::has_test_cases;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
 use crate::judge::evidence::Evidence;
-
 use crate::os::own_executable;
 use crate::registry::consistency::Consistency;
 use crate::registry::name_lookup;

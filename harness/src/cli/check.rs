@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use partita_checker::lints_in_short;
 use partita_checker::{DescribedStep, Finding, Model, Severity, Verdict, Witness};
 use partita_history::{History, printable};
-use partita_reports::run::{RunFile, Tested};
+use partita_stored_run::{RunFile, Tested};
 
 use super::terminal::{BOLD, WEAK, fitted, is_verbose, painted};
 use super::{Failure, print, print_json, print_painted, say, units};
@@ -262,7 +262,7 @@ impl CheckedFile<'_> {
             .iter()
             .map(|finding| format!("About the test: {}", in_words(finding)))
             .chain(orders.lines().map(|line| line.trim().to_owned()));
-        let mut run = partita_reports::Run::of_history(
+        let mut run = partita_stored_run::Run::of_history(
             self.file,
             history,
             self.analysis.clone(),
@@ -290,7 +290,7 @@ impl CheckedFile<'_> {
         }
         let mut findings = self.findings.clone();
         if RunFile::Plan.of(self.file).exists() {
-            let secrets = crate::verdict::secrets::Secrets::of(&run);
+            let secrets = partita_stored_run::secrets::Secrets::of(&run);
             if secrets.hide_in_run(&mut run) {
                 secrets.hide_in(&mut findings);
                 run.orders.clear();
@@ -372,7 +372,7 @@ fn total(verdict: Verdict, checked: &[CheckedFile<'_>]) -> String {
 
 /// What `--witness` writes (docs/reference/formats.md).
 fn in_json(witnesses: &[Witness]) -> serde_json::Value {
-    serde_json::json!({ "format": partita_reports::run::FORMAT, "witnesses": witnesses })
+    serde_json::json!({ "format": partita_stored_run::FORMAT, "witnesses": witnesses })
 }
 
 /// The one object that `--json` prints (docs/reference/formats.md).

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use partita_checker::Verdict;
 use partita_nemesis::clean::Removed;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 
 use super::{Failure, print, say, units};
 use crate::run::directory;

@@ -72,7 +72,7 @@ fn json(findings: &[Finding], faults: &[FaultSupport]) -> serde_json::Value {
             "remedy": finding.remedy,
         })
     });
-    serde_json::json!({ "format": partita_reports::run::FORMAT, "findings": findings.collect::<Vec<_>>(), "faults": faults })
+    serde_json::json!({ "format": partita_stored_run::FORMAT, "findings": findings.collect::<Vec<_>>(), "faults": faults })
 }
 
 /// Which faults this user can inject here.

@@ -187,7 +187,7 @@ fn json(only: Option<&str>) -> serde_json::Value {
         (kind.to_owned(), rows.collect::<Vec<_>>().into())
     });
     let kinds: serde_json::Map<String, serde_json::Value> = kinds.collect();
-    serde_json::json!({ "format": partita_reports::run::FORMAT, "kinds": kinds })
+    serde_json::json!({ "format": partita_stored_run::FORMAT, "kinds": kinds })
 }
 
 fn setting(setting: &Setting) -> serde_json::Value {

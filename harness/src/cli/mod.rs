@@ -64,7 +64,7 @@ use clap::{
     ArgMatches, Command, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum as _,
 };
 use partita_checker::Verdict;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 
 use crate::os::own_executable;
 use crate::text::console;

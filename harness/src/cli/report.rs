@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use partita_checker::{Model, Verdict};
-use partita_reports::run::RunFile;
-use partita_reports::{LoadError, Report};
+use partita_reports::Report;
+use partita_stored_run::{LoadError, RunFile};
 
 use super::{Failure, print};
 use crate::judge;
@@ -38,7 +38,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let drawing = (arguments.svg.as_ref()).map(|file| Output::claim(file, Kind::Drawing, &[]));
     let drawing = drawing.transpose().map_err(Failure::Usage)?;
     judge_if_unjudged(&arguments.run).map_err(Failure::Usage)?;
-    let run = crate::verdict::secrets::load_hidden(&arguments.run).map_err(failure)?;
+    let run = partita_stored_run::secrets::load_hidden(&arguments.run).map_err(failure)?;
     let report = Report::of(&run);
     let path = report.write().map_err(failure)?;
     if let Some(output) = drawing {
@@ -64,7 +64,7 @@ fn judge_if_unjudged(run: &Path) -> anyhow::Result<()> {
     }
     let checking = Evidence::read(run)?.expected.checking;
     let models = Option::from_iter(checking.models.iter().map(|it| Model::by_name(it)));
-    let Some((models, history)) = models.zip(partita_reports::history(run)?) else {
+    let Some((models, history)) = models.zip(partita_stored_run::history(run)?) else {
         return Ok(());
     };
     let checkers = Checkers {

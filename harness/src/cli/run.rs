@@ -8,8 +8,8 @@ use std::time::Instant;
 use anyhow::anyhow;
 use partita_checker::Verdict;
 use partita_nemesis::sandbox::{self, EnterError};
-use partita_reports::cause::SMALL_PLAN;
-use partita_reports::run::{RunFile, SHRUNK_PLAN, Summary};
+use partita_stored_run::cause::SMALL_PLAN;
+use partita_stored_run::{RunFile, SHRUNK_PLAN, Summary};
 
 use super::{Failure, config_file, last_run, say, terminal};
 use crate::judge::evidence::Identity;
@@ -20,7 +20,6 @@ use crate::plan::{Plan, RunRequest, Until};
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::cluster::setup::RunContext;
 use crate::run::directory::Location;
-
 use crate::run::{controller, phases};
 use crate::search::hunt::saved_state::Corpus;
 
@@ -259,7 +258,7 @@ fn json(summary: &Summary, directory: &Path) -> serde_json::Value {
         serde_json::json!({ "checker": check.checker, "verdict": check.verdict, "reason": check.reason })
     });
     let mut json = serde_json::json!({
-        "format": partita_reports::run::FORMAT,
+        "format": partita_stored_run::FORMAT,
         "verdict": summary.verdict,
         "exit_code": summary.exit_code,
         "reason": summary.reason,
@@ -302,7 +301,7 @@ mod tests {
         ClockChange, DirectedLink, Event, EventType, FaultEffect, FaultEvent, FaultOutcome, FaultPhase,
         FaultValue, OpEvent, Value, jsonl,
     };
-    use partita_reports::run::{Coverage, FaultCount, Metric, Outcomes, Phase, Rate, Tested};
+    use partita_stored_run::{Coverage, FaultCount, Metric, Outcomes, Phase, Rate, Tested};
 
     use super::*;
     use crate::cli::check::tests::stale_read;
@@ -328,7 +327,7 @@ mod tests {
             ..Analysis::default()
         });
         Summary {
-            format: partita_reports::run::FORMAT,
+            format: partita_stored_run::FORMAT,
             run: "none".into(),
             verdict: Verdict::Valid,
             reason: "100 operations".into(),

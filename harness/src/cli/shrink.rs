@@ -10,8 +10,8 @@ use partita_checker::transactions::Level;
 use partita_checker::{Anomaly, Model, Verdict};
 use partita_generator::possible_fault::{ALL_FUNCTIONS, FUNCTIONS};
 use partita_history::{jsonl, printable};
-use partita_reports::run::RunFile;
 use partita_simulator::{Scenario, Violation};
+use partita_stored_run::RunFile;
 
 use self::status_line::StatusLine;
 pub(super) use self::status_line::text as progress_text;

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::Context;
 use partita_checker::Verdict;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 
 use super::measurements::Side;
 use crate::matrix_run::directory;

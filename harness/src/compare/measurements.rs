@@ -6,7 +6,7 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use partita_checker::Verdict;
 use partita_history::History;
-use partita_reports::run::{RunFile, Summary};
+use partita_stored_run::{RunFile, Summary};
 use serde::Deserialize;
 
 use crate::matrix_run::directory::MatrixDir;
@@ -70,7 +70,7 @@ impl Side {
 
     /// Adds the measures of a run, without its recovery and final reads.
     fn measure(&mut self, key: &str, directory: &Path, ok_per_second: f64) -> anyhow::Result<()> {
-        let run = partita_reports::load(directory)?;
+        let run = partita_stored_run::load(directory)?;
         if run.history.is_empty() {
             bail!("`{}` has no operations to measure", directory.display());
         }

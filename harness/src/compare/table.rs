@@ -177,7 +177,7 @@ pub(crate) fn json(base: &Side, others: &[Side]) -> serde_json::Value {
             "lines": lines.collect::<Vec<_>>(),
         })
     });
-    serde_json::json!({"format": partita_reports::run::FORMAT, "comparisons": comparisons.collect::<Vec<_>>()})
+    serde_json::json!({"format": partita_stored_run::FORMAT, "comparisons": comparisons.collect::<Vec<_>>()})
 }
 
 #[cfg(test)]

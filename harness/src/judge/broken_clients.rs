@@ -8,7 +8,7 @@ use std::path::Path;
 
 use partita_checker::Verdict;
 use partita_history::{Cause, History, Operation, Outcome, counted};
-use partita_reports::run::Summary;
+use partita_stored_run::Summary;
 
 use super::evidence::Evidence;
 use crate::verdict::EndReason;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::Context;
 use partita_history::{clock, printable};
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 use serde::{Deserialize, Serialize};
 
 use crate::os::files;

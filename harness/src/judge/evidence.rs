@@ -7,7 +7,8 @@ use std::ops::Range;
 use std::path::Path;
 
 use anyhow::ensure;
-use partita_reports::run::{FORMAT, RunFile, Summary};
+use partita_stored_run::secrets::Secrets;
+use partita_stored_run::{FORMAT, RunFile, Summary};
 use partita_targets::{MessageStats, Remark};
 use serde::{Deserialize, Serialize};
 
@@ -18,7 +19,6 @@ use crate::judge::cluster::recovery_failure::RecoveryFailure;
 use crate::judge::late_work::FinalReads;
 use crate::judge::liveness::Conditions;
 use crate::os::files;
-use crate::verdict::secrets::Secrets;
 use crate::verdict::{CheckOutcome, Doubt, EndReason, Site};
 
 #[derive(Debug, Default, Serialize, Deserialize)]

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use partita_checker::run::is_answer;
 use partita_history::{EventType, History, OpEvent, Operation, Outcome, Value};
+use partita_stored_run::measures::is_answer;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::rewinds::written;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use partita_checker::findings::{Fate, Findings};
 use partita_history::{History, Outcome, counted, object};
-use partita_reports::run::{FIGURES, FORMAT, RunFile};
+use partita_stored_run::{FIGURES, FORMAT, RunFile};
 use partita_targets::MessageCounts;
 use serde::{Deserialize, Serialize};
 

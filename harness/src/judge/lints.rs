@@ -2,7 +2,7 @@
 
 use partita_checker::{AnomalyKind, Finding, FindingKind, Model, Options, Verdict};
 use partita_history::{History, Outcome};
-use partita_reports::run::Summary;
+use partita_stored_run::Summary;
 
 use super::remarks::{DOUBT, HINT};
 use crate::registry::name_lookup::built_in_workload;

@@ -40,7 +40,7 @@ use std::path::Path;
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, InputError, Model, Verdict, Witness};
 use partita_history::History;
-use partita_reports::run::{LAG, RunFile, Summary};
+use partita_stored_run::{LAG, RunFile, Summary};
 
 use self::checks::{Case, Measured};
 use self::circumstances::{Circumstances, ReachedGroups};

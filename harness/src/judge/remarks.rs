@@ -1,7 +1,7 @@
 //! What the target noticed about its nodes, as facts for the user.
 
 use partita_checker::Verdict;
-use partita_reports::run::Summary;
+use partita_stored_run::Summary;
 use partita_targets::Remark;
 
 /// The fact that the clients may have made a correct system look broken.

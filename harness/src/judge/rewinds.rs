@@ -12,8 +12,7 @@ use std::path::Path;
 use partita_checker::{Check, Verdict};
 use partita_history::object::OTHER_VALUE;
 use partita_history::{History, Operation, Outcome, Value};
-
-use partita_reports::node_record::{Entry, Event, NodeRecord};
+use partita_stored_run::node_record::{Entry, Event, NodeRecord};
 
 /// The built-in faults that rewind. `check` also works where there is no nemesis to ask.
 pub(crate) const FAULTS: [&str; 2] = ["restore", "new-cluster"];

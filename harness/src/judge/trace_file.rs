@@ -9,8 +9,7 @@ use anyhow::Context;
 use partita_consensus::explain::time_in;
 use partita_consensus::{Checker, Report, Transition, Violation};
 use partita_history::{format, printable};
-use partita_reports::compression;
-use partita_reports::run::RunFile;
+use partita_stored_run::{RunFile, compression};
 
 use super::circumstances::Traced;
 use crate::verdict::Site;

@@ -2,7 +2,7 @@
 
 use partita_checker::Verdict;
 use partita_reports::junit_xml::{Outcome, Suite};
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 
 use super::directory::MatrixDir;
 use super::summary::MatrixSummary;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use partita_checker::Verdict;
-use partita_reports::run::{FaultCount, Outcomes};
+use partita_stored_run::{FaultCount, Outcomes};
 use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::triage::{Case, are_known, known};

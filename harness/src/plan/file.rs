@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail};
 use partita_generator::faults::PlannedFault;
 use partita_nemesis::fault::Set;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 use serde::Deserialize;
 
 use super::kind::Load;

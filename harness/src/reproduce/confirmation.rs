@@ -10,7 +10,8 @@ use std::path::Path;
 use std::time::Duration;
 
 use partita_checker::Verdict;
-use partita_reports::run::{RunFile, Summary};
+use partita_stored_run::secrets::load_hidden;
+use partita_stored_run::{RunFile, Summary};
 
 use super::shrink::triage::at_sight;
 use super::{exact_replay, on_ext4};
@@ -22,7 +23,6 @@ use crate::run::control;
 use crate::run::virtual_time::departures::Departures;
 use crate::triage::Case;
 use crate::triage::known::Suppression;
-use crate::verdict::secrets::load_hidden;
 use crate::verdict::{CheckKind, Doubt};
 
 /// One kind of further run.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::Context;
 use partita_checker::Verdict;
 use partita_history::printable;
-use partita_reports::run::{RunFile, Summary};
+use partita_stored_run::{RunFile, Summary};
 use partita_targets::{MESSAGES, RecordedMessage};
 
 use crate::judge::violations;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::ensure;
 use partita_checker::Verdict;
 use partita_history::counted;
-use partita_reports::run::{RunFile, Summary};
+use partita_stored_run::{RunFile, Summary};
 
 use crate::judge::violations;
 use crate::os::files;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::Context;
 use partita_checker::Verdict;
-use partita_reports::run::{RunFile, Summary};
+use partita_stored_run::{RunFile, Summary};
 
 use crate::os::files;
 use crate::os::own_executable::quoted;

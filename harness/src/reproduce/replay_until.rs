@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_history::{FaultOutcome, FaultPhase, History, Operation, Outcome, clock, counted};
-use partita_reports::hit::{Hit, Message, What};
-use partita_reports::run::{RunFile, Summary};
+use partita_stored_run::hit::{Hit, Message, What};
+use partita_stored_run::{RunFile, Summary};
 
 use crate::os::files;
 use crate::plan::{Plan, Until};
@@ -80,7 +80,7 @@ pub(crate) fn replay_until(run: &Path, until: Until, runs_dir: &Path) -> Result<
 
 fn gather(run_dir: PathBuf, original: &Path, nodes: &[String], until: Until) -> anyhow::Result<Stopped> {
     let summary: Summary = files::read_json(&RunFile::Verdict.of(&run_dir))?;
-    let history = partita_reports::history(&run_dir)?.unwrap_or_default();
+    let history = partita_stored_run::history(&run_dir)?.unwrap_or_default();
     let mut events = messages(&run_dir, nodes)?;
     // If the load has not begun, times count from the first message.
     let zero = summary
@@ -131,7 +131,7 @@ fn gather(run_dir: PathBuf, original: &Path, nodes: &[String], until: Until) -> 
     let went_alike = || {
         let begun =
             |it: &History| Vec::from_iter(it.rows().map(|it| it.invoked()).filter(|it| us(it.time) < now));
-        matches!(partita_reports::history(original), Ok(Some(whole)) if begun(&whole) == begun(&history))
+        matches!(partita_stored_run::history(original), Ok(Some(whole)) if begun(&whole) == begun(&history))
     };
     let hits = hits::read(if went_alike() { original } else { &run_dir });
     events.extend(last(

@@ -9,8 +9,10 @@ use anyhow::Context;
 use partita_checker::Verdict;
 use partita_checker::findings::Fate;
 use partita_history::{FaultPhase, History, Outcome, Value, object, printable};
-use partita_reports::run::FaultCount;
-use partita_reports::{Report, Run};
+use partita_reports::Report;
+use partita_stored_run::node_record::NodeRecord;
+use partita_stored_run::secrets::Secrets;
+use partita_stored_run::{FaultCount, Run};
 
 use super::clients::{CALLS, Calls};
 use super::subprocess;
@@ -22,9 +24,7 @@ use crate::os::files;
 use crate::plan::{Load, OnViolation, Plan};
 use crate::text::console::shortened;
 use crate::triage::trigger::{Need, STOP, with_milder};
-use crate::verdict::secrets::Secrets;
 use crate::verdict::{CheckKind, Doubt};
-use partita_reports::node_record::NodeRecord;
 
 /// The folder of a control that has failed, in that of its run or hunt.
 const FOLDER: &str = "control";
@@ -245,7 +245,7 @@ impl Trial {
             }));
         }
         if checks.is_empty() {
-            let history = partita_reports::history(&outcome.run_dir)?.unwrap_or_default();
+            let history = partita_stored_run::history(&outcome.run_dir)?.unwrap_or_default();
             if let Some(fall) = forgotten_term::find(&NodeRecord::read(&outcome.run_dir)?, &history) {
                 return Ok(Ending::ForgotTerm(fall));
             }
@@ -267,7 +267,7 @@ impl Trial {
                 false => Ending::Open(why_no_effect(&outcome.run_dir).unwrap_or(outcome.reason)),
             });
         }
-        let run = partita_reports::load(&outcome.run_dir)?;
+        let run = partita_stored_run::load(&outcome.run_dir)?;
         let mut calls: Calls = files::read_json(&outcome.run_dir.join(CALLS))?;
         let is_of_calls = self.fault.is_none() && checks.iter().any(|&it| is_of_data(it));
         calls.retain(|_, _| is_of_calls);
@@ -301,7 +301,7 @@ impl Trial {
 }
 
 fn why_no_effect(run: &Path) -> Option<String> {
-    let mut faults = partita_reports::history(run).ok()??.faults.into_iter();
+    let mut faults = partita_stored_run::history(run).ok()??.faults.into_iter();
     let evidence = faults
         .find(|it| it.value.phase == FaultPhase::Injected)?
         .value
@@ -360,7 +360,8 @@ impl Failed {
 
     /// What it means for the violation of the run in this directory.
     pub(crate) fn doubt(self, run: &Path) -> Doubt {
-        let has_read = || matches!(partita_reports::history(run), Ok(Some(it)) if reads(&it) == Some(true));
+        let has_read =
+            || matches!(partita_stored_run::history(run), Ok(Some(it)) if reads(&it) == Some(true));
         match self.is_never_right && !has_read() {
             true => Doubt::NeverRight(
                 Vec::from_iter(self.checks.into_iter().filter(|&it| is_of_data(it))),

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 
 use super::clock::supervised;
 use super::cluster::program_fingerprints::Programs;

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use futures_util::future::OptionFuture;
 use partita_checker::Verdict;
 use partita_nemesis::Cluster;
-use partita_reports::run::Summary;
+use partita_stored_run::Summary;
+use partita_stored_run::secrets::Secrets;
 use partita_targets::Remark;
 use tokio::task::JoinSet;
 
@@ -29,7 +30,6 @@ use crate::judge;
 use crate::judge::evidence::{Nodes, Watched};
 use crate::plan::Load;
 use crate::verdict::EndReason;
-use crate::verdict::secrets::Secrets;
 
 /// What has come of a run whose nodes are stopped.
 pub(crate) struct Ran {
@@ -168,7 +168,7 @@ impl Test {
             run.plan.check_generator()?;
         }
         if let Some(text) = super::cluster::stray_files::find(run, &live.launcher, cluster) {
-            run.facts.note(partita_reports::run::STRAY_FILES, text);
+            run.facts.note(partita_stored_run::STRAY_FILES, text);
         }
         let mut remarks = node_diagnostics::of(cluster, &*factory.target);
         remarks.extend(

@@ -15,7 +15,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, gettid};
 use partita_checker::{Analysis, Verdict};
 use partita_kernel::child::Parent;
-use partita_reports::run::{FaultCount, Outcomes, Rate, Summary};
+use partita_stored_run::{FaultCount, Outcomes, Rate, Summary};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use partita_checker::Verdict;
 use partita_history::printable;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 
 use super::driver::{Driver, Turn};
 use super::tally::{Ending, Summary, Tally};

@@ -9,7 +9,7 @@ use std::time::SystemTime;
 
 use partita_checker::Verdict;
 use partita_history::format;
-use partita_reports::run::{FaultCount, Outcomes, Rate, RunFile};
+use partita_stored_run::{FaultCount, Outcomes, Rate, RunFile};
 use serde::Deserialize;
 
 use super::url::encode;

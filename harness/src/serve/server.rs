@@ -17,7 +17,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 use rustix::fs::FileType;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc};

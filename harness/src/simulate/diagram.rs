@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use partita_reports::sequence::{Arrow, Diagram, Mark, MarkKind, State, StateKind};
 use partita_simulator::{EventKind, TraceEvent};
+use partita_stored_run::diagram::{Arrow, Diagram, Mark, MarkKind, State, StateKind};
 
 use super::SimulatedRun;
 
@@ -47,7 +47,7 @@ pub(crate) fn diagram(protocol: &str, run: &SimulatedRun) -> Diagram {
         format!("{}: {}", violation.property, violation.what)
     });
     Diagram {
-        format: partita_reports::run::FORMAT,
+        format: partita_stored_run::FORMAT,
         title: format!("{protocol}, seed {}: {title}", recorded.report.seed),
         from_us,
         to_us: events.last().map_or(0, |event| event.time_us),

@@ -9,8 +9,8 @@ use anyhow::{Context, bail};
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Verdict};
 use partita_history::{Event, FaultEvent, History, OpEvent, Outcome, jsonl};
-use partita_reports::run::{FORMAT, Metric, RunFile, Summary};
 use partita_simulator::{EventKind, Recorded, Scenario, TraceEvent, Violation};
+use partita_stored_run::{FORMAT, Metric, RunFile, Summary};
 use partita_workloads::Workload;
 
 use super::scenario_file;
@@ -205,7 +205,7 @@ fn invariant(violation: &Violation, checks: &[Analysis]) -> Option<Analysis> {
 /// What identifies the run.
 fn summary(scenario: &Scenario, recorded: &Recorded) -> Summary {
     let mut facts = BTreeMap::from([
-        (partita_reports::TIME_ZERO.to_owned(), TIME_ZERO.to_owned()),
+        (partita_stored_run::TIME_ZERO.to_owned(), TIME_ZERO.to_owned()),
         ("time".to_owned(), "virtual".to_owned()),
     ]);
     if scenario.workload.is_none() {
@@ -289,7 +289,7 @@ fn logs(events: &[TraceEvent]) -> BTreeMap<String, String> {
 
 #[cfg(test)]
 mod tests {
-    use partita_reports::Run;
+    use partita_stored_run::Run;
 
     use super::super::Simulation;
     use super::*;
@@ -311,7 +311,7 @@ mod tests {
         let again = create().err().unwrap();
         assert!(again.to_string().contains("is not empty"), "{again}");
         let page = std::fs::read_to_string(directory.join("report.html")).unwrap();
-        (partita_reports::load(&directory).unwrap(), page)
+        (partita_stored_run::load(&directory).unwrap(), page)
     }
 
     #[test]

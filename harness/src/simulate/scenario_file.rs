@@ -18,7 +18,7 @@ pub(crate) fn text(scenario: &Scenario) -> anyhow::Result<String> {
 
 fn json(scenario: &Scenario) -> anyhow::Result<serde_json::Value> {
     let mut json = serde_json::to_value(scenario)?;
-    json["format"] = partita_reports::run::FORMAT.into();
+    json["format"] = partita_stored_run::FORMAT.into();
     // `fault` is a string or an object. These members always have one type, which is easier for other programs.
     for (index, entry) in scenario.schedule.0.iter().enumerate() {
         json["schedule"][index]["name"] = entry.fault.name().into();

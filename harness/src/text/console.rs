@@ -15,7 +15,7 @@ pub(crate) const STEP_SUMMARY: &str = "GITHUB_STEP_SUMMARY";
 
 /// The object that `--json` prints: these members, and the format, verdict and exit code that every result has.
 pub(crate) fn json_result(verdict: Verdict, mut members: serde_json::Value) -> serde_json::Value {
-    members["format"] = partita_reports::run::FORMAT.into();
+    members["format"] = partita_stored_run::FORMAT.into();
     members["verdict"] = serde_json::json!(verdict);
     members["exit_code"] = verdict.exit_code().into();
     members

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use partita_history::{clock, counted, printable};
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 
@@ -197,7 +197,7 @@ impl Case {
 
     /// Where a hunt keeps its plan once its run is gone.
     pub(crate) fn plan_without_run(&self) -> PathBuf {
-        let digest = partita_reports::cause::digest(&format!("{} {:?}", self.first_seen, self.signature));
+        let digest = partita_stored_run::cause::digest(&format!("{} {:?}", self.first_seen, self.signature));
         Path::new(PLANS).join(format!("{digest:.8}.toml"))
     }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use partita_checker::{Analysis, Verdict};
-use partita_reports::run::{CONTROL, LAG, Summary};
+use partita_stored_run::{CONTROL, LAG, Summary};
 use serde::{Deserialize, Serialize};
 
 use super::CheckKind;

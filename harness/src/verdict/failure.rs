@@ -87,7 +87,7 @@ impl Failure {
             Failure::Harness(_) => serde_json::json!(Verdict::HarnessFailure),
         };
         serde_json::json!({
-            "format": partita_reports::run::FORMAT,
+            "format": partita_stored_run::FORMAT,
             "verdict": verdict,
             "exit_code": self.exit_code(),
             "reason": message,

@@ -9,7 +9,6 @@ mod check_kinds;
 pub(crate) mod doubt;
 pub(crate) mod failure;
 mod outcome;
-pub(crate) mod secrets;
 mod site;
 
 use std::cmp::Reverse;
@@ -18,12 +17,11 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_checker::findings::Findings;
-use partita_checker::run::count_faults;
 use partita_checker::{Analysis, Model, ObjectLevel, Verdict};
 use partita_history::{History, Outcome, counted};
 use partita_reports::Report;
-use partita_reports::run::{Outcomes, Rate, RunFile, Summary, Tested};
-use partita_reports::violations::Listed;
+use partita_stored_run::measures::count_faults;
+use partita_stored_run::{Listed, Outcomes, Rate, RunFile, Summary, Tested};
 
 pub(crate) use self::check_kinds::{CheckKind, EndReason};
 pub(crate) use self::doubt::Doubt;
@@ -51,7 +49,7 @@ pub(crate) fn conclude(
     summary.tested = None;
     write(directory, &summary, &[])?;
     partita_reports::write_findings(directory, findings)?;
-    let run = partita_reports::load_judged(directory, summary, history)?;
+    let run = partita_stored_run::load_judged(directory, summary, history)?;
     write_reports(&Report::new(&run, findings), || ())
 }
 
@@ -233,7 +231,7 @@ pub(crate) fn write_reports<T>(
     std::thread::scope(|scope| {
         let compressed = scope.spawn(|| {
             let _timer = time_compression();
-            partita_reports::compression::pack(&run.directory)
+            partita_stored_run::compression::pack(&run.directory)
         });
         let report = run.write().context("can't write the report")?;
         let compressed = compressed.join().unwrap_or_else(|panic| resume_unwind(panic));
@@ -265,7 +263,7 @@ mod tests {
             let history = jsonl::read(lines.as_bytes(), false).unwrap();
             let report = conclude(directory.path(), Summary::default(), history, checked, &[]).unwrap();
             assert!(report.is_file() && !directory.path().join("history.jsonl").exists());
-            let summary = partita_reports::load(directory.path()).unwrap().summary;
+            let summary = partita_stored_run::load(directory.path()).unwrap().summary;
             assert_eq!((summary.ended.as_str(), summary.duration_ms), ("all was done", 7));
             (summary.exit_code, summary.checks.len(), summary.reason)
         };

@@ -168,7 +168,7 @@ pub(crate) struct CheckResults {
 
     pub(crate) ended: EndReason,
     /// See [`rate`](super::rate).
-    pub(crate) rate: partita_reports::run::Rate,
+    pub(crate) rate: partita_stored_run::Rate,
 }
 
 impl CheckResults {

@@ -114,7 +114,7 @@ fn the_mended_sample_passes_although_its_worker_exits() {
 
     // Each call went to its role, and both servers had clients.
     let run_dir = home.path().join(told["run_dir"].as_str().unwrap());
-    let history = partita_reports::load(&run_dir).unwrap().history;
+    let history = partita_stored_run::load(&run_dir).unwrap().history;
     let served = history
         .operations()
         .filter(|it| it.outcome == partita_history::Outcome::Ok);

@@ -90,6 +90,16 @@ const CRATES: &[(&str, &str, &[&str])] = &[
             "partita-checker",
             "partita-consensus",
             "partita-history",
+            "partita-stored-run",
+        ],
+    ),
+    (
+        "partita-stored-run",
+        "stored-run",
+        &[
+            "partita-checker",
+            "partita-generator",
+            "partita-history",
             "partita-target",
         ],
     ),
@@ -291,7 +301,7 @@ fn only_the_plan_works_out_where_nodes_are() {
 
 /// What code that only renders may name of the checker: results, models by name, and the counts of faults and outages.
 const RESULTS: &str = "Analysis Anomaly AnomalyFamily AnomalyKind Edge EdgeKind Holds Level Model ObjectLevel Options Partial Severity Step \
-                       Stuck Verdict findings model run";
+                       Stuck Verdict findings model";
 
 /// The first segment of each path into the checker; an empty one where the crate is renamed or imported whole.
 fn checker_items(code: &str) -> Vec<&str> {
@@ -345,7 +355,7 @@ fn what_renders_findings_calls_no_check() {
             .filter(|item| !RESULTS.split(' ').any(|it| it == *item));
         others.extend(items.map(|item| format!("{}: {item}", file.strip_prefix(root()).unwrap().display())));
     }
-    assert_eq!(others, ["reports/src/old_run_formats.rs: findings_of_old_run"]);
+    assert_eq!(others, [""; 0]);
 }
 
 /// The layers of a crate, the lowest first. A module may use those in its own layer and below.
@@ -360,7 +370,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "minimise severity explain lints",
             "sequential",
             "registry",
-            "checking online interpret assertion run",
+            "checking online interpret assertion",
             "fuzzing",
         ],
     ),

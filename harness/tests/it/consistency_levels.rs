@@ -110,7 +110,7 @@ fn final_reads_ask_every_node_even_with_one_client() {
         printed(&output)
     );
     let directory = home.path().join("latest");
-    let run = partita_reports::load(&directory).unwrap();
+    let run = partita_stored_run::load(&directory).unwrap();
     let asked: BTreeSet<_> = run.history.operations().filter_map(|it| it.node).collect();
     assert_eq!(asked.len(), 3);
     assert!(partita_reports::html(&run).contains(r#""propagation":{"#));

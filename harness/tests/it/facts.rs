@@ -3,7 +3,7 @@
 use partita_generator::guided_faults::{ON_REQUEST, WITH_PARTITION};
 use partita_generator::possible_fault::FaultRole;
 use partita_nemesis::fault;
-use partita_reports::fault_names::{CRASHES_UNTIL_HEALED, OTHER_CRASHES, PAUSES};
+use partita_stored_run::fault_names::{CRASHES_UNTIL_HEALED, OTHER_CRASHES, PAUSES};
 
 #[test]
 fn lists_of_names_agree_with_the_facts_of_faults() {

@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 use serde_json::Value;
 use tempfile::TempDir;
 

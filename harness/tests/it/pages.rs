@@ -48,7 +48,7 @@ fn items(list: &Value) -> &[Value] {
 /// Returns the page's lines, each with its time.
 fn assert_true(directory: &Path) -> Vec<(f64, usize, String)> {
     let (run, html) = (
-        partita_reports::load(directory).unwrap(),
+        partita_stored_run::load(directory).unwrap(),
         fs::read_to_string(directory.join("report.html")).unwrap(),
     );
     let part = |id: &str| {

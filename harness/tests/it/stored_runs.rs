@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 use regex::bytes::Regex;
 use serde::Deserialize;
 use serde_json::Value;
@@ -216,7 +216,7 @@ fn transcript(home: &Folder, command: &str) -> String {
 
 /// What `run --verbose` prints of the run in this folder, and the facts that the judge has added to those of the evidence.
 fn summary(home: &Folder) -> String {
-    let run = partita_reports::load(&home.path().join("run")).unwrap();
+    let run = partita_stored_run::load(&home.path().join("run")).unwrap();
     let evidence: Value =
         serde_json::from_slice(&fs::read(RunFile::Evidence.of(&run.directory)).unwrap()).unwrap();
     let added = run

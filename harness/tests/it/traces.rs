@@ -88,7 +88,7 @@ fn a_vote_that_is_not_stored_is_a_finding_by_its_invariant_and_check_repeats_it(
 fn records(run: &Output) -> [Vec<Value>; 2] {
     let folder = Path::new(json(run)["run_dir"].as_str().unwrap()).to_owned();
     ["faults.jsonl", "nodes.jsonl"]
-        .map(|name| partita_reports::read_records(&folder.join(name), &mut Vec::new()).unwrap())
+        .map(|name| partita_stored_run::read_records(&folder.join(name), &mut Vec::new()).unwrap())
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! The run, and the operation of it that an anomaly is about.
 
 use partita_history::{OpId, Operation};
+use partita_stored_run::Run;
 
 use crate::anomaly_op_labels::OpLabels;
-use crate::load_run::Run;
 
 pub(super) struct Context<'r> {
     pub(super) run: &'r Run,

@@ -1,13 +1,13 @@
 //! Finds the faults that hit nodes before and between the operations of an anomaly, and in which order.
 
 use partita_history::{FaultEvent, FaultOutcome, OpId};
+use partita_stored_run::crash_between::{crash_between, ends_node};
+use partita_stored_run::fault_names::STALL;
+use partita_stored_run::history_queries::{began, ended, injected, were};
+use partita_stored_run::timeline::is_pause;
 
 use super::claim::{Claim, Gist, Order};
 use super::context::Context;
-use crate::crash_between::{crash_between, ends_node};
-use crate::fault_names::STALL;
-use crate::history_queries::{began, ended, injected, were};
-use crate::timeline::is_pause;
 
 /// The most faults that are told of those between the operations.
 const BETWEEN_MAX: usize = 3;

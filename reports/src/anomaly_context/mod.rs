@@ -12,17 +12,16 @@ mod role_history;
 pub(crate) mod undelivered;
 mod words;
 
-use partita_checker::Anomaly;
-use partita_history::{OpId, Outcome};
-
-use crate::anomaly_op_labels::OpLabels;
-use crate::history_queries::ended;
-use crate::load_run::Run;
-use crate::missed_operation;
-use crate::timeline::Timeline;
 use claim::{Claim, Gist};
 use context::Context;
+use partita_checker::Anomaly;
+use partita_history::{OpId, Outcome};
+use partita_stored_run::history_queries::ended;
+use partita_stored_run::timeline::Timeline;
+use partita_stored_run::{Run, missed_operation};
 use role_history::Roles;
+
+use crate::anomaly_op_labels::OpLabels;
 
 pub(crate) use partitions::{NoMajority, without_majority};
 

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::timeline::{Timeline, leads};
+use partita_stored_run::timeline::{Timeline, leads};
 
 /// The role and term that a node reported.
 #[derive(Clone, Debug, PartialEq, Eq)]

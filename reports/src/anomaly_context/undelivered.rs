@@ -2,12 +2,12 @@
 
 use partita_checker::{Anomaly, AnomalyKind};
 use partita_history::{History, Operation, Outcome};
+use partita_stored_run::Run;
+use partita_stored_run::diagram::MarkKind;
+use partita_stored_run::history_queries::ended;
 
 use super::claim::{Claim, LinkCut};
 use super::partitions;
-use crate::history_queries::ended;
-use crate::load_run::Run;
-use crate::sequence::MarkKind;
 
 /// A partition that begins so soon after a write can still catch it on its way.
 const ON_ITS_WAY_NS: u64 = 1_000_000_000;

@@ -3,13 +3,13 @@
 use partita_history::fault_span::FaultSpan;
 use partita_history::ordered_map::{REOPEN, RESTART};
 use partita_history::{ClockChange, FaultEvent, FaultOutcome, OpId, Operation, clock};
+use partita_stored_run::history_queries::{began, ended, were};
 
 use super::claim::{Claim, Gist, LinkCut, Order};
 use super::context::Context;
 use super::partitions::{CutOff, How, Unreachable};
 use super::role_history::{Known, Newer, Role};
 use crate::display;
-use crate::history_queries::{began, ended, were};
 
 /// A fault that took longer than this to inject and confirm, in nanoseconds, is not given one moment.
 const AT_ONCE_NS: u64 = 100_000_000;

@@ -5,13 +5,14 @@ mod private_paths;
 use std::fmt::Write as _;
 
 use partita_checker::{Analysis, Anomaly, Model, Verdict};
+use partita_stored_run::{DISK_AT_CRASH, RunFile, SHRUNK_STEPS, Summary, history_queries};
 
 use crate::headline::Headline;
 use crate::markdown::{cause, describe, paragraph, table};
 use crate::markup::{escape_markdown as plain, fence};
 use crate::report::Report;
-use crate::run::{DISK_AT_CRASH, RunFile, SHRUNK_STEPS, Summary};
-use crate::{anomaly_context, display, history_queries, view};
+use crate::run_words::RunWords;
+use crate::{anomaly_context, display, view};
 
 /// The longest page, in bytes. GitHub takes 65,536 characters.
 pub const PAGE_MAX: usize = 65_000;
@@ -431,8 +432,9 @@ fn code(out: &mut String, language: &str, text: &str) {
 
 #[cfg(test)]
 mod tests {
+    use partita_stored_run::{NodeLog, Run};
+
     use super::*;
-    use crate::load_run::{NodeLog, Run};
 
     fn failed_recovery() -> Run {
         let mut run = Run::default();

@@ -9,5 +9,4 @@ pub(crate) mod standing;
 pub(crate) mod telling_messages;
 pub(crate) mod words;
 
-pub use crate::clues::{CLIENTS, Cause, Established, FILE, Line, SMALL_PLAN, digest, kept_run};
 pub use picture::moments;

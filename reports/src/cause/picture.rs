@@ -6,19 +6,19 @@ use std::ops::Range;
 use partita_checker::{Anomaly, Verdict};
 use partita_history::ordered_map::{REOPEN, RESTART};
 use partita_history::{FaultEvent, FaultPhase, OpId, Outcome, clock};
+use partita_stored_run::cause::{CLIENTS, Cause, Clues, Line};
+use partita_stored_run::crash_between::ends_node;
+use partita_stored_run::history_queries::{began, ended, injected};
+use partita_stored_run::hit::{Exchange, Hit, Message, What};
+use partita_stored_run::{Run, fault_names, log_timestamps, missed_operation};
 use serde::Serialize;
 
 use super::rows::{self, Kind, Row};
 use super::telling_messages::{of_hit, telling};
 use super::words;
 use crate::anomaly_op_labels::OpLabels;
-use crate::clues::{CLIENTS, Cause, Clues, Line};
-use crate::crash_between::ends_node;
-use crate::history_queries::{began, ended, injected};
-use crate::hit::{Exchange, Hit, Message, What};
-use crate::load_run::Run;
+use crate::display;
 use crate::report::Report;
-use crate::{display, fault_names, log_timestamps, missed_operation};
 
 /// How many of each are drawn, so that the usual picture fits on one screen.
 const FAULTS_MAX: usize = 6;

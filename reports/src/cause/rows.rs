@@ -1,13 +1,13 @@
 //! A row of the picture, and the rows of messages from the record.
 
 use partita_history::clock;
+use partita_stored_run::traffic::{Fate, Message};
 use serde::Serialize;
 
 use super::telling_messages::Telling;
 use super::words;
 use crate::display;
 use crate::report::Report;
-use crate::sequence::traffic::{Fate, Message};
 
 /// The longest text of a row, in characters.
 const TEXT_MAX: usize = 400;

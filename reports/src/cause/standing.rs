@@ -3,12 +3,12 @@
 use partita_checker::Verdict;
 use partita_history::ordered_map::RESTART;
 use partita_history::{FaultEvent, clock};
+use partita_stored_run::SHRUNK_PLAN;
+use partita_stored_run::history_queries::injected;
 
 use super::picture::struck_us;
 use super::words;
-use crate::history_queries::injected;
 use crate::report::Report;
-use crate::run::SHRUNK_PLAN;
 use crate::{anomaly_context, display};
 
 /// How many faults a headline names.

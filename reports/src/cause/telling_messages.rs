@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use partita_history::Operation;
+use partita_stored_run::history_queries::ended;
+use partita_stored_run::hit::{Hit, What};
+use partita_stored_run::missed_operation::missed;
+use partita_stored_run::traffic::{DUE_US, Entry, Fate, Message, Purpose};
 
-use crate::history_queries::ended;
-use crate::hit::{Hit, What};
-use crate::missed_operation::missed;
 use crate::report::Report;
-use crate::sequence::traffic::{DUE_US, Entry, Fate, Message, Purpose};
 
 /// How many messages each search may add, for each other node of the cluster. Those sent to several share a row.
 const OF_KEY_MAX: usize = 14;

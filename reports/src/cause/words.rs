@@ -1,12 +1,12 @@
 //! One fault, or one thing that it hit, as a clause.
 
 use partita_history::{FaultEvent, FaultOutcome, clock};
+use partita_stored_run::cause::{CLIENTS, Clues};
+use partita_stored_run::hit::{Exchange, Message, Stall, What};
+use partita_stored_run::timeline::leads;
+use partita_stored_run::traffic::{self, DUE_US, Fate};
 
-use crate::clues::{CLIENTS, Clues};
 use crate::display;
-use crate::hit::{Exchange, Message, Stall, What};
-use crate::sequence::traffic::{self, DUE_US, Fate};
-use crate::timeline::leads;
 
 /// How much of a message or a log line stands in a sentence, in characters.
 const QUOTE_MAX: usize = 110;

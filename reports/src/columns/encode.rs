@@ -1,6 +1,7 @@
 //! Encodes operations as columns of varints, before compression.
 
 use partita_history::{History, Operation, Outcome, Value};
+use partita_stored_run::history_queries;
 use rustc_hash::FxHashMap;
 use serde::Serialize;
 
@@ -8,7 +9,6 @@ use super::TEXTS;
 use super::shrink_large_history::{Keep, Level};
 use super::values::{self, Texts, number, zigzag};
 use crate::display;
-use crate::history_queries;
 
 /// Functions, nodes and errors are clipped to this many characters.
 const NAME_CHARS_MAX: usize = 120;

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use partita_checker::findings::{Fate, Item};
 use partita_checker::{Analysis, Anomaly, Model};
 use partita_history::{History, OpId, Operation, Outcome, Value, clock};
+use partita_stored_run::history_queries;
 use serde::Serialize;
 
 use crate::display;
-use crate::history_queries;
 use crate::report::Report;
 
 /// The problematic items of one key, as text.

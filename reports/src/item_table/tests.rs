@@ -2,9 +2,9 @@
 
 use partita_checker::{Analysis, Check, Model, Options, Verdict};
 use partita_history::jsonl;
+use partita_stored_run::Run;
 
 use super::*;
-use crate::load_run::Run;
 
 /// Operations, one after the other unless one says when it ends: process, function, input, outcome, output. A second
 /// lies between any two events.

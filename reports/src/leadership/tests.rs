@@ -1,9 +1,8 @@
 use partita_history::{DirectedLink, Event, EventType, FaultEffect, FaultValue, OpEvent};
-
 use partita_history::{FaultOutcome, FaultPhase};
+use partita_stored_run::NodeLog;
 
 use super::*;
-use crate::load_run::NodeLog;
 
 const MS: u64 = 1_000_000;
 const END: u64 = 12_000;

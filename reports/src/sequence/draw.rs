@@ -3,9 +3,9 @@
 use std::fmt::Write as _;
 
 use partita_history::printable;
+use partita_stored_run::diagram::{Diagram, StateKind};
 
 use super::layout::{Layout, TIMES_END, TOP, shorten, wrapped};
-use super::{Diagram, StateKind};
 use crate::markup::escape_line;
 
 /// The height of a line of the legend, how many characters it has at most, and how many lines an entry has.

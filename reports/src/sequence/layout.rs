@@ -8,8 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use partita_history::printable;
-
-use super::{Arrow, Diagram, Mark, MarkKind};
+use partita_stored_run::diagram::{Arrow, Diagram, Mark, MarkKind};
 
 pub(super) const TOP: f64 = 70.0;
 /// What a page shows without scrolling in a window of 1300 pixels. Lanes move together to fit into it.

@@ -1,6 +1,9 @@
+use partita_stored_run::Run;
+
 use super::layout::Layout;
+use partita_stored_run::diagram::{Arrow, Mark, MarkKind, State, StateKind};
+
 use super::*;
-use crate::load_run::Run;
 
 fn diagram() -> Diagram {
     let arrow = |from, to, sent_us, arrived_us, label: &str| Arrow {
@@ -45,7 +48,7 @@ fn diagram() -> Diagram {
 
 #[test]
 fn a_picture_has_what_lies_in_its_window() {
-    let svg = diagram().svg();
+    let svg = super::svg(&diagram());
     assert!(svg.starts_with("<svg ") && svg.trim_end().ends_with("</svg>"));
     for part in [
         "a &lt;test&gt;",
@@ -69,7 +72,7 @@ fn of_real_nodes_only_one_that_did_not_answer_is_drawn_as_down() {
         ..diagram()
     };
     let lanes = |said: &[(u64, &str, bool)]| {
-        let says = |&(us, node, up): &(u64, &str, bool)| crate::run::Metric {
+        let says = |&(us, node, up): &(u64, &str, bool)| partita_stored_run::Metric {
             time: us * 1_000,
             node: node.into(),
             up,
@@ -79,7 +82,7 @@ fn of_real_nodes_only_one_that_did_not_answer_is_drawn_as_down() {
             metrics: said.iter().map(says).collect(),
             ..Run::default()
         };
-        let svg = diagram.figure(&crate::Report::of(&run));
+        let svg = crate::view::sequence_diagram::figure(&diagram, &crate::Report::of(&run));
         ["follows", "down"].map(|class| svg.matches(&format!("<line class=\"{class}\"")).count())
     };
     assert_eq!(lanes(&[]), [3, 0]);
@@ -165,7 +168,7 @@ fn a_broadcast_has_one_label() {
         to_us: 10,
         ..Diagram::default()
     };
-    let svg = diagram.svg();
+    let svg = super::svg(&diagram);
     assert!(svg.contains(">1-2 Append<"), "{svg}");
     assert!(svg.contains("n1 to n2, n3"), "{svg}");
 }
@@ -186,7 +189,7 @@ fn arrows_are_called_by_their_ids_and_a_range_has_no_gap() {
         to_us: 10,
         ..Diagram::default()
     };
-    let svg = diagram.svg();
+    let svg = super::svg(&diagram);
     for part in [
         ">m456-m457 append<",
         ">m459 append<",
@@ -223,5 +226,5 @@ fn eight_lanes_and_the_whole_lines_of_their_logs_fit_on_a_page() {
 
 #[test]
 fn nothing_is_a_picture_too() {
-    assert!(Diagram::default().svg().ends_with("</svg>\n"));
+    assert!(super::svg(&Diagram::default()).ends_with("</svg>\n"));
 }

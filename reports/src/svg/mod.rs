@@ -9,16 +9,16 @@ mod linearization;
 
 use std::fmt::Write as _;
 
+use layout::Layout;
 use partita_checker::Edge;
 use partita_history::{OpId, Operation, Outcome};
+use partita_stored_run::Run;
+use partita_stored_run::timeline::Timeline;
 
 use crate::anomaly_context;
 use crate::anomaly_op_labels::{self, OpLabels};
-use crate::load_run::Run;
 use crate::markup::escape_line;
-use crate::timeline::Timeline;
 use crate::{display, headline, view};
-use layout::Layout;
 pub use linearization::order;
 
 const LANE: f64 = 46.0;

@@ -3,6 +3,7 @@
 //! Each thing to say is a [`Block`]. They get their rows in the order of their urgency, and what does not fit is left to `-v` and the report.
 
 use partita_checker::Verdict;
+use partita_stored_run::{FaultCount, Outcomes, RunFile, STACK};
 
 use super::{LABEL, Sheet, foot, verdict_line};
 use crate::anomaly_context;
@@ -11,7 +12,7 @@ use crate::display::{self, thousands};
 use crate::headline::{self, Headline};
 use crate::missing_failover::failover_note;
 use crate::report::Report;
-use crate::run::{FaultCount, Outcomes, RunFile, STACK};
+use crate::run_words::RunWords;
 
 /// A terminal has 24, and the prompt takes one.
 const ROWS: usize = 23;

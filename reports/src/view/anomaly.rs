@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use partita_checker::{Analysis, Anomaly, Edge, Partial, Step, Stuck};
 use partita_history::{History, Moment, OpId, Operation};
+use partita_stored_run::history_queries;
 use serde::Serialize;
 
 use super::anomaly_operations::{core, named};
@@ -13,7 +14,6 @@ use super::{isolation, seconds, severity};
 use crate::anomaly_context;
 use crate::anomaly_op_labels::OpLabels;
 use crate::display;
-use crate::history_queries;
 use crate::item_table::{self, ItemTable};
 use crate::report::Report;
 use crate::transaction_labels::KeyFilter;

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use partita_stored_run::Metric;
 use serde::Serialize;
 
 use super::seconds;
-use crate::run::Metric;
 
 /// How many points a node has at most; of each stretch of time the last.
 const POINTS_MAX: u64 = 250;

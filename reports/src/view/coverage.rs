@@ -1,11 +1,11 @@
 //! The data for the section on coverage: the operations, faults and checks of the run.
 
 use partita_checker::{Analysis, Verdict};
+use partita_stored_run::{FaultCount, Run};
 use serde::Serialize;
 
 use crate::display;
-use crate::load_run::Run;
-use crate::run::FaultCount;
+use crate::run_words::RunWords;
 
 /// How many keys are named.
 const KEYS_MAX: usize = 40;

@@ -2,14 +2,14 @@
 
 use partita_history::fault_span::{Between, Injection};
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, clock};
+use partita_stored_run::cause::Clues;
+use partita_stored_run::crash_between::ends_node;
+use partita_stored_run::history_queries::injected;
 use serde::Serialize;
 
 use super::seconds;
 use crate::cause::picture::stretch;
-use crate::clues::Clues;
-use crate::crash_between::ends_node;
 use crate::display;
-use crate::history_queries::injected;
 
 /// How many bands and how many rows are shown. The rest is counted, and is in `faults.jsonl`.
 const ROWS_MAX: usize = 1000;

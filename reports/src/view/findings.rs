@@ -1,17 +1,16 @@
 //! The violations that a page lists, each with what its banner and its evidence say.
 
 use partita_checker::{Analysis, Verdict};
+use partita_stored_run::diagram::MarkKind;
+use partita_stored_run::{Listed, RunFile, STACK, history_queries, read_json};
 use serde::{Deserialize, Serialize};
 
 use super::anomaly::ANOMALIES_MAX;
 use super::seconds;
+use crate::display;
 use crate::headline::{self, Headline};
-use crate::load_run::read_json;
 use crate::report::Report;
-use crate::run::{RunFile, STACK};
-use crate::sequence::MarkKind;
-use crate::violations::Listed;
-use crate::{display, history_queries};
+use crate::run_words::RunWords;
 
 /// So many violations that no operations show are listed.
 const OF_NODES_MAX: usize = 40;

@@ -2,13 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use partita_stored_run::timeline::Timeline;
+use partita_stored_run::{Metric, Run};
 use serde::Serialize;
 
 use super::seconds;
 use crate::leadership::{Change, End, Gap, leadership};
-use crate::load_run::Run;
-use crate::run::Metric;
-use crate::timeline::Timeline;
 
 /// How many stretches and changes are listed.
 const LISTED_MAX: usize = 200;

@@ -1,5 +1,8 @@
 //! Merges the logs of all nodes, their messages and the faults, on the run's clock.
 
+use partita_stored_run::diagram::State;
+use partita_stored_run::hit::What;
+use partita_stored_run::{Run, history_queries, log_times, log_timestamps};
 use serde::Serialize;
 
 use super::anomaly::ANOMALIES_MAX;
@@ -10,13 +13,7 @@ use super::sequence_diagram::{is_drawn_by_script, reported_states};
 use crate::cause::words;
 use crate::columns;
 use crate::display;
-use crate::history_queries;
-use crate::hit::What;
-use crate::load_run::Run;
-use crate::log_times;
-use crate::log_timestamps;
 use crate::report::Report;
-use crate::sequence::State;
 
 /// How many lines are shown, over all nodes.
 const LINES_MAX: usize = 12_000;
@@ -283,8 +280,9 @@ fn violations(run: &Run, node: usize) -> impl Iterator<Item = Line> {
 
 #[cfg(test)]
 mod tests {
+    use partita_stored_run::NodeLog;
+
     use super::*;
-    use crate::load_run::NodeLog;
 
     fn run() -> Run {
         let log = |node: &str, offset: u64| NodeLog {

@@ -1,13 +1,13 @@
 //! Messages as lines of the page's list. The page draws its diagram from the same lines.
 
 use partita_history::clock;
+use partita_stored_run::history_queries::ended;
+use partita_stored_run::traffic::{Fate, Message, Purpose};
 use serde::Serialize;
 
 use crate::cause::telling_messages::telling;
 use crate::cause::words;
-use crate::history_queries::ended;
 use crate::report::Report;
-use crate::sequence::traffic::{Fate, Message, Purpose};
 use crate::{columns, display};
 
 /// How many messages are shown, and how large they may be in the page, in bytes.

@@ -1,6 +1,8 @@
 //! The run over time: throughput, latency, faults, nodes, on one axis.
 
 use partita_history::{History, Outcome};
+use partita_stored_run::timeline::with_pauses;
+use partita_stored_run::{Run, history_queries};
 use serde::Serialize;
 
 use super::commit_index::{self, Progress};
@@ -10,10 +12,7 @@ use super::node_roles::{self, Strip};
 use super::performance::{self, Measures};
 use super::seconds;
 use crate::anomaly_context::without_majority;
-use crate::history_queries;
-use crate::load_run::Run;
 use crate::report::Report;
-use crate::timeline::with_pauses;
 
 /// How many buckets of time there are at most.
 const BUCKETS_MAX: u64 = 160;

@@ -18,7 +18,7 @@ mod propagation;
 mod readable_logs;
 mod replicated_log;
 mod revision_chart;
-mod sequence_diagram;
+pub(crate) mod sequence_diagram;
 mod severity;
 mod wrong_answers;
 
@@ -27,19 +27,17 @@ use serde::Serialize;
 
 pub(crate) use anomaly_operations::core;
 
+use partita_stored_run::{LEAK, Outcomes, Run, SHRUNK_STEPS, history_queries, shown_group};
+
 use crate::anomaly_context;
 use crate::cause::picture::{Picture, picture};
 use crate::cause::standing::standing;
 use crate::columns::{self, Columns};
 use crate::display;
 use crate::headline::Headline;
-use crate::history_queries;
-use crate::load_run::Run;
 use crate::missing_failover::failover_note;
 use crate::report::Report;
-use crate::run::Outcomes;
-use crate::run::{LEAK, SHRUNK_STEPS};
-use crate::shown_group;
+use crate::run_words::RunWords;
 
 /// How large the operations may be in the page, in bytes: with all else it stays under 5 MB.
 const HISTORY_BYTES_MAX: usize = 4_100_000;

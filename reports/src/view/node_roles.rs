@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
+use partita_stored_run::Metric;
+use partita_stored_run::timeline::leads;
 use serde::Serialize;
 
 use super::seconds;
-use crate::run::Metric;
-use crate::timeline::leads;
 
 /// The most intervals shown per node. Beyond that, time is divided into this many cells.
 const STRETCHES_MAX: u64 = 800;

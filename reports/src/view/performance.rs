@@ -3,8 +3,9 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use partita_checker::run::{OUTAGE_NS_MIN, Outages, all_and_write_outages};
 use partita_history::{History, Outcome};
+use partita_stored_run::Metric;
+use partita_stored_run::measures::{OUTAGE_NS_MIN, Outages, all_and_write_outages};
 use serde::Serialize;
 
 use super::latency::quantile_ms;
@@ -12,7 +13,6 @@ use super::leaders::{self, Leaders};
 use super::seconds;
 use crate::display;
 use crate::report::Report;
-use crate::run::Metric;
 
 /// How many stretches of each kind are listed.
 const STRETCHES_MAX: usize = 200;

@@ -4,12 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use partita_checker::findings::{Fate, Findings, Item, Series};
+use partita_stored_run::history_queries;
 use serde::Serialize;
 
 use super::faults::Band;
 use super::seconds;
 use crate::report::Report;
-use crate::{display, history_queries, item_table};
+use crate::{display, item_table};
 
 const CHARTS_MAX: usize = 8;
 /// The columns of the picture.
@@ -79,7 +80,7 @@ pub(super) fn charts(run: &Report<'_>, bands: &[Band], end_ns: u64) -> Vec<Propa
 
 /// The same kind of chart for each resource of the nodes.
 pub(super) fn of_resources(run: &Report<'_>, end_ns: u64) -> Vec<Propagation> {
-    crate::resources::series(&run.clues.resources)
+    partita_stored_run::resources::series(&run.clues.resources)
         .filter_map(|it| chart(&it, None, &[], end_ns))
         .collect()
 }
@@ -224,9 +225,9 @@ fn loss_rows(losses: &[Loss<'_>], bands: &[Band]) -> Vec<LossRow> {
 mod tests {
     use partita_checker::{Model, Options};
     use partita_history::{Call, History, Value};
+    use partita_stored_run::Run;
 
     use super::*;
-    use crate::load_run::Run;
 
     const SECOND: u64 = 1_000_000_000;
 

@@ -1,9 +1,8 @@
 //! Log lines as people read them: JSON as words, nodes by their names, and the level of each.
 
+use partita_stored_run::NodeLog;
 use serde::Serialize;
 use serde_json::{Map, Value};
-
-use crate::load_run::NodeLog;
 
 /// The members of a JSON line that come first and without their names, and those that the page has elsewhere.
 const LEADING: [&str; 9] = [

@@ -220,10 +220,10 @@ fn answered(history: &History, anomaly: &Anomaly) -> Vec<Lane> {
 mod tests {
     use partita_checker::{Model, Options};
     use partita_history::Call;
+    use partita_stored_run::Run;
     use serde_json::{Value as Json, json};
 
     use super::*;
-    use crate::load_run::Run;
     use crate::report::Report;
 
     fn call(client: u64, time: i64, f: &str, input: Json, result: Json) -> Call {

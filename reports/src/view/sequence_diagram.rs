@@ -1,21 +1,20 @@
 //! The message sequence diagram of a run, with the roles of its nodes.
 
-use crate::report::Report;
-use crate::sequence::{Diagram, State, StateKind};
-use crate::timeline::{leads, with_pauses};
+use partita_stored_run::diagram::{Diagram, State, StateKind};
+use partita_stored_run::timeline::{leads, with_pauses};
 
-impl Diagram {
-    /// The SVG for the report. There is none if the run has a record of all messages, which the page's script draws.
-    pub(crate) fn figure(&self, run: &Report<'_>) -> String {
-        if is_drawn_by_script(run) {
-            return String::new();
-        }
-        let mut diagram = self.clone();
-        if diagram.states.is_empty() {
-            diagram.states = reported_states(run, &self.lanes, self.to_us);
-        }
-        diagram.unstyled()
+use crate::report::Report;
+
+/// The SVG for the report. There is none if the run has a record of all messages, which the page's script draws.
+pub(crate) fn figure(diagram: &Diagram, run: &Report<'_>) -> String {
+    if is_drawn_by_script(run) {
+        return String::new();
     }
+    let mut diagram = diagram.clone();
+    if diagram.states.is_empty() {
+        diagram.states = reported_states(run, &diagram.lanes, diagram.to_us);
+    }
+    crate::sequence::unstyled(&diagram)
 }
 
 pub(super) fn is_drawn_by_script(run: &Report<'_>) -> bool {

@@ -3,7 +3,8 @@
 use std::fs;
 
 use partita_history::{Event, FaultPhase};
-use partita_reports::{Report, bug_report, cause, html, load, markdown, text};
+use partita_reports::{Report, bug_report, html, markdown, text};
+use partita_stored_run::{cause, load};
 use serde_json::{Value, json};
 
 use crate::sample::{self, HOSTILE};

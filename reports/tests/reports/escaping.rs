@@ -1,6 +1,7 @@
 //! Texts that would like to be markup, commands or terminal escapes.
 
-use partita_reports::{html, junit, load, markdown, svg, text};
+use partita_reports::{html, junit, markdown, svg, text};
+use partita_stored_run::load;
 
 use crate::sample::HOSTILE;
 use crate::{brief, data, sample, written};

@@ -3,7 +3,8 @@
 use std::fs;
 
 use partita_checker::Verdict;
-use partita_reports::{LoadError, compression, html, junit, load, markdown, text, write};
+use partita_reports::{html, junit, markdown, text, write};
+use partita_stored_run::{LoadError, compression, load};
 
 use crate::{brief, data, sample, written};
 
@@ -100,7 +101,7 @@ fn a_packed_run_reads_as_before() {
         compression::pack(&run.directory).unwrap();
         assert!(!at("history.jsonl").exists() && !at("metrics.jsonl").exists());
         assert_eq!(load(&run.directory).unwrap(), before);
-        let alone = partita_reports::history(&run.directory).unwrap().unwrap();
+        let alone = partita_stored_run::history(&run.directory).unwrap().unwrap();
         assert_eq!(alone.len(), before.history.len());
         // One that was broken off while it was packed has both: the plain one is whole.
         fs::write(at("history.jsonl"), &history).unwrap();

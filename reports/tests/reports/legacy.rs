@@ -3,7 +3,8 @@
 
 use std::path::Path;
 
-use partita_reports::{html, load, text};
+use partita_reports::{html, text};
+use partita_stored_run::load;
 use serde_json::{Value, json};
 
 use crate::data;

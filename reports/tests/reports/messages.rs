@@ -4,7 +4,8 @@ use std::fs;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use partita_reports::{Report, bug_report, html, load};
+use partita_reports::{Report, bug_report, html};
+use partita_stored_run::load;
 use serde_json::{Value, json};
 
 use crate::{Written, brief, data, sample, written};

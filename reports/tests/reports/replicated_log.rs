@@ -4,7 +4,8 @@ use std::fs;
 use std::path::Path;
 
 use partita_consensus::explain::clock_line;
-use partita_reports::{html, load};
+use partita_reports::html;
+use partita_stored_run::load;
 use serde_json::{Value, json};
 
 use crate::{brief, data, sample, written};

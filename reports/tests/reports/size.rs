@@ -4,8 +4,8 @@ use std::sync::OnceLock;
 
 use partita_checker::Verdict;
 use partita_history::{Event, EventType, History, OpEvent, Value};
-use partita_reports::run::{Metric, Summary};
-use partita_reports::{NodeLog, Run, html};
+use partita_reports::html;
+use partita_stored_run::{Metric, NodeLog, Run, Summary};
 
 /// The finalizer of SplitMix64: neighbours become numbers that have nothing to do with one another.
 fn scatter(number: u64) -> u64 {

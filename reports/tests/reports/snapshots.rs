@@ -1,6 +1,7 @@
 //! What the formats look like, as a whole.
 
-use partita_reports::{Run, html, load, markdown, svg, text};
+use partita_reports::{html, markdown, svg, text};
+use partita_stored_run::{Run, load};
 
 use crate::sample::{self, Sample};
 use crate::{brief, data, written};

@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use partita_reports::{html, load};
+use partita_reports::html;
+use partita_stored_run::load;
 use serde_json::{Value, json};
 
 use crate::data;

@@ -2,8 +2,8 @@
 
 use partita_checker::{Analysis, Check, Model, Options, Verdict};
 use partita_history::{Call, History, jsonl};
-use partita_reports::run::LOAD_ENDED;
-use partita_reports::{Report, Run};
+use partita_reports::Report;
+use partita_stored_run::{LOAD_ENDED, Run};
 use serde_json::{Value, json};
 
 use crate::data;

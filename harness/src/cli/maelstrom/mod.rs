@@ -9,7 +9,7 @@ use std::net::ToSocketAddrs;
 use std::path::Path;
 
 use partita_checker::Verdict;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 
 use self::test_flags::TestFlags;
 use super::{Failure, print, run, say, serve};

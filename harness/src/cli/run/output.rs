@@ -7,8 +7,9 @@ use anyhow::Context;
 use partita_checker::Verdict;
 use partita_checker::findings::Findings;
 use partita_history::{History, printable};
-use partita_reports::run::{LONG_LOGS, Summary, times};
 use partita_reports::{Part, Report, Screen};
+use partita_stored_run::secrets::{Secrets, load_hidden};
+use partita_stored_run::{LONG_LOGS, Summary, times};
 
 use super::super::{print, print_painted, say, terminal, units};
 use crate::judge::{self, broken_clients, remarks};
@@ -26,7 +27,6 @@ use crate::run::progress::OnInterrupt;
 use crate::run::virtual_time::departures;
 use crate::triage::known;
 use crate::verdict;
-use crate::verdict::secrets::{Secrets, load_hidden};
 
 /// The progress message while only the report is missing.
 const STILL_TO_COME: &str = "still to come: the report";

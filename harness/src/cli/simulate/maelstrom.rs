@@ -7,7 +7,7 @@ use anyhow::{Context, ensure};
 use partita_checker::Verdict;
 use partita_generator::guided_faults::{LATENCY_MS, Tactic};
 use partita_history::printable;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 use serde_json::json;
 
 use super::arguments::Arguments;

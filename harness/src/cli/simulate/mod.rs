@@ -172,7 +172,10 @@ impl<'a> Job<'a> {
             output.write(diagram::text(&run.recorded.events))?;
         }
         if let Some(output) = &self.drawing {
-            output.write(diagram::diagram(&shown.protocol, &run).svg())?;
+            output.write(partita_reports::sequence::svg(&diagram::diagram(
+                &shown.protocol,
+                &run,
+            )))?;
         }
         let Some(directory) = &self.report else {
             return Ok(None);

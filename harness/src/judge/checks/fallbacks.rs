@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use partita_history::ordered_map::{REOPEN, RESTART};
 use partita_history::{FaultPhase, Outcome, object};
-use partita_reports::run::Outcomes;
+use partita_stored_run::Outcomes;
 
 use super::Case;
 use crate::judge::broken_clients;

@@ -1,6 +1,6 @@
 //! Gives a run the results of the [check of liveness](crate::judge::liveness), or says why there are none.
 
-use partita_reports::run::OUTAGE;
+use partita_stored_run::OUTAGE;
 
 use super::Case;
 use crate::verdict::{CheckKind, CheckOutcome};

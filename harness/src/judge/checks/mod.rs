@@ -23,8 +23,8 @@ use std::path::Path;
 
 use partita_checker::{Analysis, Verdict};
 use partita_history::{History, clock, printable};
-use partita_reports::resources;
-use partita_reports::run::{LEAK, MACHINE, RunFile, Summary};
+use partita_stored_run::node_record::NodeRecord;
+use partita_stored_run::{LEAK, MACHINE, RunFile, Summary, resources};
 use partita_targets::Remark;
 
 use super::evidence::Evidence;
@@ -37,7 +37,6 @@ use crate::judge::late_work::Work;
 use crate::judge::liveness::Liveness;
 use crate::text::log_templates::readable;
 use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, Doubt, EndReason};
-use partita_reports::node_record::NodeRecord;
 
 /// Returns `None` if the run claims nothing of this kind.
 type Check = fn(&Case<'_>) -> Option<CheckOutcome>;
@@ -148,7 +147,7 @@ impl Measured {
     ) -> anyhow::Result<Measured> {
         let record = NodeRecord::read(run)?;
         let mut samples: Vec<resources::Sample> =
-            partita_reports::read_records(&RunFile::Resources.of(run), &mut Vec::new())?;
+            partita_stored_run::read_records(&RunFile::Resources.of(run), &mut Vec::new())?;
         if evidence.expected.has_breakpoints {
             // Under breakpoints, Go is told to let its garbage pile up.
             samples.iter_mut().for_each(|it| it.memory_bytes = 0);

@@ -37,7 +37,7 @@ fn unrecovered(why: &str) -> Seen {
 
 /// The nodes of these numbers have exited at one time.
 fn with_exits(exits: &[(u8, &str)], time: u64, history: &History) -> Seen {
-    use partita_reports::node_record::{Event, Header, NodeRecord};
+    use partita_stored_run::node_record::{Event, Header, NodeRecord};
     let exited = |how: &str| Event::Exited {
         how: how.into(),
         data_since: 0,

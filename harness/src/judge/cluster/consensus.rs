@@ -4,14 +4,14 @@ use partita_checker::{Analysis, Verdict};
 use partita_consensus::Violation;
 use partita_consensus::samples::{self, Fall, Seen};
 use partita_history::{History, clock, printable};
-use partita_reports::groups::{if_named, likewise, preface};
+use partita_stored_run::groups::{if_named, likewise, preface};
+use partita_stored_run::node_record::{Event, NodeRecord};
 
 use super::forgotten_term;
 use crate::judge::circumstances::BrokenInvariant;
 use crate::judge::rewinds::eras;
 use crate::judge::trace_file::Trace;
 use crate::verdict::{CheckOutcome, Held, Site};
-use partita_reports::node_record::{Event, NodeRecord};
 
 /// So many characters of a line are quoted.
 const QUOTE_WIDTH: usize = 200;
@@ -270,8 +270,9 @@ fn without_violation(trace: &Trace, mut gaps: Vec<String>) -> CheckOutcome {
 
 #[cfg(test)]
 mod tests {
+    use partita_stored_run::node_record::{Header, Sample};
+
     use super::*;
-    use partita_reports::node_record::{Header, Sample};
 
     #[test]
     fn a_position_that_falls_is_a_note_until_the_definition_makes_the_promise() {

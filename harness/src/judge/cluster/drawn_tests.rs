@@ -1,10 +1,10 @@
 //! Correct and broken clusters, drawn as records. Liveness has tests of this kind, too.
 
+use partita_stored_run::node_record::{Event, Header, Sample};
 use partita_targets::Checksum;
 use rand::RngExt;
 
 use super::*;
-use partita_reports::node_record::{Event, Header, Sample};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Bug {

@@ -3,10 +3,10 @@
 use std::ops::RangeInclusive;
 
 use partita_history::{FaultOutcome, History, clock, counted, printable};
+use partita_stored_run::node_record::{Entry, Event, NodeRecord};
 
 use super::recovery_failure::last_losses;
 use crate::verdict::{CheckOutcome, Held};
-use partita_reports::node_record::{Entry, Event, NodeRecord};
 
 pub(super) fn check(record: &NodeRecord, history: &History) -> Option<CheckOutcome> {
     if !record.header.sees_exits? {

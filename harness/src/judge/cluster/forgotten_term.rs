@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use partita_history::{History, Outcome, clock, object};
+use partita_stored_run::groups::{if_named, preface};
+use partita_stored_run::node_record::{Event, NodeRecord};
 
 use crate::judge::rewinds::eras;
-use partita_reports::groups::{if_named, preface};
-use partita_reports::node_record::{Event, NodeRecord};
 
 /// Tells of the first such node.
 pub(crate) fn find(record: &NodeRecord, history: &History) -> Option<String> {
@@ -97,10 +97,11 @@ fn fall(era: &NodeRecord, node: &str, writes: &[Range<u64>], faulty: &[Range<u64
 
 #[cfg(test)]
 mod tests {
+    use partita_stored_run::node_record::{Header, Sample};
+
     use super::*;
     use crate::judge::cluster::consensus;
     use crate::judge::rewinds::tests::history;
-    use partita_reports::node_record::{Header, Sample};
 
     /// The events of n1, five a second: a digit is its term as the leader, and `F` is 6 as a follower. `s` is a start, `w` a wipe, and
     /// `(` and `)` enclose a restore.

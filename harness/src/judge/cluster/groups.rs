@@ -3,8 +3,8 @@
 use std::cmp::Reverse;
 
 use partita_history::counted;
-use partita_reports::groups::{if_named, likewise, named, preface};
-use partita_reports::node_record::{Event, NodeRecord};
+use partita_stored_run::groups::{if_named, likewise, named, preface};
+use partita_stored_run::node_record::{Event, NodeRecord};
 
 use crate::judge::circumstances::ReachedGroups;
 use crate::verdict::CheckOutcome::{self, Held, Invalid, Missing, Skipped, Undecided, Unknown, Weak};
@@ -141,7 +141,7 @@ impl ReachedGroups {
 
 #[cfg(test)]
 mod tests {
-    use partita_reports::node_record::Sample;
+    use partita_stored_run::node_record::Sample;
 
     use super::*;
     use crate::verdict::{CheckKind, CheckResults};

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use partita_history::printable;
-use partita_reports::timeline::{Sign, Tenure, tenures};
+use partita_stored_run::node_record::{Event, NodeRecord};
+use partita_stored_run::timeline::{Sign, Tenure, tenures};
 
 use super::consensus;
 use crate::verdict::{CheckOutcome, Held, Site};
-use partita_reports::node_record::{Event, NodeRecord};
 
 /// A leader's term may change so often without casting doubt on what it is.
 const CHANGES_MAX: u32 = 5;
@@ -159,9 +159,9 @@ fn outcome(tenures: &[Tenure<'_>], oddity: Option<String>) -> CheckOutcome {
 #[cfg(test)]
 mod tests {
     use partita_checker::Verdict;
+    use partita_stored_run::node_record::{Header, Sample};
 
     use super::*;
-    use partita_reports::node_record::{Header, Sample};
 
     #[test]
     fn a_role_and_a_term_from_two_moments_make_no_second_leader() {

@@ -5,9 +5,9 @@
 use std::collections::BTreeMap;
 
 use partita_history::printable;
+use partita_stored_run::node_record::{Event, NodeRecord};
 
 use crate::verdict::{CheckOutcome, Held};
-use partita_reports::node_record::{Event, NodeRecord};
 
 pub(super) fn check(record: &NodeRecord) -> Option<CheckOutcome> {
     let first = record.of_each(|it| match it {

@@ -21,13 +21,13 @@ use std::path::Path;
 
 use partita_checker::Analysis;
 use partita_history::History;
+use partita_stored_run::node_record::NodeRecord;
 
 use self::groups::{joined, severity};
 use super::circumstances::{BrokenInvariant, ReachedGroups, Traced};
 use super::rewinds::{Rewind, eras};
 use super::trace_file::Trace;
 use crate::verdict::{CheckKind, CheckOutcome, Site};
-use partita_reports::node_record::NodeRecord;
 
 /// A check has no result if it does not apply.
 #[derive(Debug, Default)]

@@ -1,7 +1,7 @@
 //! One way in which a cluster did not recover, and its story: where, since when, after which fault, and with which error.
 
 use partita_history::{FaultEvent, FaultPhase, History, clock, printable};
-use partita_reports::groups::{named, preface};
+use partita_stored_run::groups::{named, preface};
 
 /// What is said of a node that stays behind. A leader catches up with nobody: what it lacks is not coming.
 pub(crate) const LAGS: &str = "has not caught up";

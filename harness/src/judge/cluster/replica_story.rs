@@ -1,7 +1,7 @@
 //! Says since when replicas have differed, and which operations wrote what they have.
 
 use partita_history::{History, Operation, Outcome, Value, clock, object, printable};
-use partita_reports::crash_between::crash_between;
+use partita_stored_run::crash_between::crash_between;
 
 use super::replica_trail::{Compared, Divergence, Variant};
 

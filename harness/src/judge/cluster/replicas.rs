@@ -1,13 +1,13 @@
 //! Joins all that the record shows of whether the replicas agree: during the load, and in the end.
 
 use partita_history::{History, counted};
+use partita_stored_run::node_record::{Entry, Event, NodeRecord};
 
 use super::replica_agreement::{self, ChecksumChanges, Look};
 use super::replica_story;
 use super::replica_trail::{Divergence, ReplicaTrail};
 use crate::verdict::CheckOutcome::{self, Held, Invalid, Undecided, Unknown};
 use crate::verdict::Site;
-use partita_reports::node_record::{Entry, Event, NodeRecord};
 
 /// Also returns which of them differ, and since when, if they do.
 pub(super) fn check(record: &NodeRecord, history: &History) -> (Option<CheckOutcome>, Option<Site>) {
@@ -125,11 +125,11 @@ fn look(record: &NodeRecord, number: usize) -> Option<(Look, u64)> {
 #[cfg(test)]
 mod tests {
     use partita_checker::Verdict;
+    use partita_stored_run::node_record::Header;
     use partita_targets::{Replica, ReplicaItem};
 
     use super::*;
     use crate::judge::cluster::replica_trail::tests::checksum;
-    use partita_reports::node_record::Header;
 
     /// Each round has an event of each node.
     fn verdict(has_atomic_checksums: bool, rounds: Vec<[Event; 3]>) -> Verdict {

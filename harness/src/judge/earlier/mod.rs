@@ -6,7 +6,7 @@ pub(crate) mod nodes;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use partita_reports::run::{RunFile, SHRUNK_STEPS, Summary};
+use partita_stored_run::{RunFile, SHRUNK_STEPS, Summary};
 use serde::Deserialize;
 
 use super::circumstances::Circumstances;
@@ -27,7 +27,7 @@ struct Facts {
 /// What a run without evidence knows that can take a violation back. Earlier versions stored most of that only in words.
 pub(crate) fn allowances(run: &Path, known: Circumstances) -> Allowances {
     let Facts { mut facts } = files::read_json(&RunFile::Verdict.of(run)).unwrap_or_default();
-    let began = facts.get(partita_reports::FINAL_READS_BEGAN);
+    let began = facts.get(partita_stored_run::FINAL_READS_BEGAN);
     let began = began.and_then(|it| {
         it.strip_suffix(" ms")?
             .parse::<u64>()

@@ -4,14 +4,14 @@ use std::path::Path;
 
 use partita_checker::{Analysis, Verdict};
 use partita_history::History;
-use partita_reports::run::{RunFile, Summary};
+use partita_stored_run::node_record::{Event, NodeRecord};
+use partita_stored_run::secrets::Secrets;
+use partita_stored_run::{RunFile, Summary};
 
 use crate::judge::cluster::ClusterChecks;
 use crate::judge::liveness::{Liveness, Stored};
 use crate::os::files;
-use crate::verdict::secrets::Secrets;
 use crate::verdict::{CheckKind, CheckResults};
-use partita_reports::node_record::{Event, NodeRecord};
 
 /// Returns the results, and adds to the `notes`. There are none unless `run` is the directory of a run. Promises of liveness are
 /// checked even if not `all` is wanted.

@@ -1,12 +1,12 @@
 //! Correct and broken clusters, drawn as records, under workloads of all habits. Times are in milliseconds.
 
 use partita_history::{EventType, OpEvent, Value};
+use partita_stored_run::node_record::{Entry, Event, ProbeOutcome, Sample};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::*;
 use crate::verdict::CheckKind;
-use partita_reports::node_record::{Entry, Event, ProbeOutcome, Sample};
 
 const MS: u64 = 1_000_000;
 const LIMIT: u64 = 3_000;

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use partita_history::clock;
-use partita_reports::run::{DEPOSITIONS, LONG_OUTAGE, OUTAGE, STANDSTILL};
+use partita_stored_run::{DEPOSITIONS, LONG_OUTAGE, OUTAGE, STANDSTILL};
 
 use super::{DEPOSITIONS_MAX, Depositions, Liveness, Outage, Standstill, USUAL_LIMIT, outages};
 use crate::verdict::CheckOutcome::{self, Invalid, Skipped, Weak};

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use partita_reports::node_record::NodeRecord;
+use partita_stored_run::node_record::NodeRecord;
 
 use super::{Conditions, Impairment, SECOND};
 

@@ -18,14 +18,14 @@ use std::ops::Range;
 use std::path::Path;
 
 use partita_history::History;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
+use partita_stored_run::node_record::NodeRecord;
 use serde::{Deserialize, Serialize};
 
 use self::majorities::{Period, Quorums};
 use self::outages::{Outage, Requests, Subject};
 use self::statuses::{Depositions, Standstill, Statuses};
 use crate::os::files;
-use partita_reports::node_record::NodeRecord;
 
 const SECOND: u64 = 1_000_000_000;
 /// A fault or a starved machine may show its effect this much later.
@@ -241,7 +241,7 @@ impl Liveness {
             }
         }
         Stored {
-            format: partita_reports::run::FORMAT,
+            format: partita_stored_run::FORMAT,
             conditions: self.conditions.clone(),
             longest_outage: (self.longest_outage().into_iter())
                 .chain(self.key_outages.first().map(|it| &it.1))

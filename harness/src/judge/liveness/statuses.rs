@@ -2,9 +2,10 @@
 
 use std::ops::Range;
 
+use partita_stored_run::groups::if_named;
+use partita_stored_run::node_record::{Entry, Event, NodeRecord, ProbeOutcome};
+
 use super::{AFTERMATH, Conditions, Period, within};
-use partita_reports::groups::if_named;
-use partita_reports::node_record::{Entry, Event, NodeRecord, ProbeOutcome};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Status<'a> {

@@ -1,5 +1,5 @@
 use partita_history::{Event, EventType, OpEvent, Value};
-use partita_reports::run::Metric;
+use partita_stored_run::Metric;
 use rand::RngExt;
 
 use super::*;

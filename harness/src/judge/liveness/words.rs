@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use partita_history::{Value, clock, printable};
-use partita_reports::groups::{likewise, preface};
+use partita_stored_run::groups::{likewise, preface};
 
 use super::{AFTERMATH, Conditions, Depositions, Impairment, Outage, SECOND, Standstill, Subject};
 

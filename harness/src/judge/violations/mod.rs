@@ -7,8 +7,7 @@ use std::path::Path;
 
 use partita_checker::{Analysis, Anomaly, Verdict};
 use partita_history::printable;
-use partita_reports::run::Summary;
-use partita_reports::violations::Listed;
+use partita_stored_run::{Listed, Summary};
 
 use super::circumstances::{Circumstances, Crash};
 use super::earlier;

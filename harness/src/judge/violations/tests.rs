@@ -1,6 +1,7 @@
 //! Users' suppressions go by signatures and names, so a line of this snapshot that changes breaks somebody's file.
 
 use partita_nemesis::UnexpectedExit;
+use partita_stored_run::secrets::Secrets;
 use partita_target::{TargetFacts, stack_trace};
 
 use super::*;
@@ -8,7 +9,6 @@ use crate::judge::circumstances::BrokenInvariant;
 use crate::judge::cluster::recovery_failure::RecoveryFailure;
 use crate::run::observe::{crash, logged_errors};
 use crate::verdict::NOT_RECOVERED;
-use crate::verdict::secrets::Secrets;
 
 fn failed(checker: &str) -> Analysis {
     Analysis {

@@ -5,7 +5,7 @@ use std::io::{BufWriter, Write};
 
 use partita_history::format::edn;
 use partita_history::{Event, OpEvent, Value};
-use partita_reports::Run;
+use partita_stored_run::Run;
 use partita_targets::maelstrom_workloads;
 
 use crate::reproduce::shrink::build_subhistory;

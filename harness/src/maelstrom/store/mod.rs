@@ -16,7 +16,7 @@ use std::time::SystemTime;
 use anyhow::Context;
 use partita_checker::Verdict;
 use partita_reports::Report;
-use partita_reports::run::Summary;
+use partita_stored_run::Summary;
 use partita_targets::maelstrom_workloads;
 
 pub(crate) use self::follow_node_logs::Logs;
@@ -89,7 +89,11 @@ impl Store {
         warn(history_edn::write(run, &self.workload).context("can't write history.edn"));
         let diagram = message_diagram::of_the_start(directory, &run.summary.nodes);
         warn(match diagram.context("can't draw the messages") {
-            Ok(Some(diagram)) => files::write(directory, "messages.svg", &diagram.svg()),
+            Ok(Some(diagram)) => files::write(
+                directory,
+                "messages.svg",
+                &partita_reports::sequence::svg(&diagram),
+            ),
             none => none.map(drop),
         });
         results.text(PRINTED_ITEMS_MAX)

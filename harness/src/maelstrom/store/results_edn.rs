@@ -3,7 +3,7 @@
 use partita_checker::{Analysis, Verdict};
 use partita_history::object;
 use partita_reports::Report;
-use partita_reports::run::{Outcomes, Summary};
+use partita_stored_run::{Outcomes, Summary};
 
 use super::edn_printer::{Edn, atom, float, list, map, string, valid};
 use super::workload_results_edn;

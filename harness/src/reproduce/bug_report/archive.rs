@@ -8,7 +8,7 @@ use anyhow::Context;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use partita_nemesis::diagnostics::DATA_AT_CRASH;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 use tar::{Builder, EntryType, Header};
 
 use super::SMALL_PLAN;

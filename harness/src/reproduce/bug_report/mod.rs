@@ -22,7 +22,8 @@ use anyhow::Context;
 use partita_checker::Verdict;
 use partita_reports::Report;
 use partita_reports::bug_report::{self, Attachments, Repeats, Supply};
-use partita_reports::run::{RunFile, Summary};
+use partita_stored_run::secrets::{Secrets, load_hidden, mask};
+use partita_stored_run::{RunFile, Summary};
 use serde::Deserialize;
 
 use self::portable_plan::StoredPlan;
@@ -36,9 +37,7 @@ use crate::run::finish::after_verdict::is_plain_pass;
 use crate::run::finish::used_files::{self, UsedFiles};
 use crate::run::virtual_time::environment::{self, Environment};
 use crate::text::units;
-use crate::text::wire::mask;
 use crate::verdict::failure::{Failure, usage};
-use crate::verdict::secrets::{Secrets, load_hidden};
 
 /// What `shrink` and `hunt` leave in the directory of a run.
 const REPEATS: &str = "repeats.json";

@@ -8,7 +8,7 @@ use partita_generator::milestone::Milestone;
 use partita_history::counted;
 use partita_nemesis::fault::{self, Failpoint};
 use partita_reports::bug_report::Schedule;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 use partita_workloads::ordered_map::has_test_cases;
 
 use super::programs::Programs;

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use partita_checker::Verdict;
 use partita_history::printable;
 use partita_reports::bug_report::{self, Attachments, Supply};
-use partita_reports::run::Summary;
+use partita_stored_run::Summary;
 
 use crate::os::own_executable::{self, quoted};
 

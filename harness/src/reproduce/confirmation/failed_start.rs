@@ -5,7 +5,7 @@ use std::path::Path;
 
 use partita_checker::Verdict;
 use partita_history::History;
-use partita_reports::run::Summary;
+use partita_stored_run::Summary;
 
 use super::{rewrite, stored};
 use crate::judge;

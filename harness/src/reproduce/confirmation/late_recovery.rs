@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use partita_checker::Verdict;
-use partita_reports::run::Summary;
+use partita_stored_run::Summary;
 
 use super::{Confirmation, failed};
 use crate::judge::violations;

@@ -101,7 +101,7 @@ pub(super) struct ChildRuns<'a> {
 
 /// How the error ends with which a test case has given up on its store, if it has.
 fn lasting_error(run: &Path) -> Option<String> {
-    let run = partita_reports::load(run).ok()?;
+    let run = partita_stored_run::load(run).ok()?;
     let mut failed = run
         .summary
         .checks

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use partita_generator::possible_fault::{ALL_FUNCTIONS, FUNCTIONS};
-use partita_reports::hit::What;
+use partita_stored_run::hit::What;
 
 use super::guesses::Evidence;
 use super::plan_reductions::end_at;

@@ -8,7 +8,7 @@ use partita_generator::possible_fault::FaultRole;
 use partita_generator::settings::Value;
 use partita_nemesis::event::{Event, Kind};
 use partita_nemesis::fault::{self, Failpoint, Fault};
-use partita_reports::hit::{Hit, What};
+use partita_stored_run::hit::{Hit, What};
 use partita_targets::Role;
 
 use super::guesses::{BEFORE_MS, Evidence};

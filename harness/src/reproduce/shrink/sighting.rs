@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use partita_checker::Anomaly;
 use partita_history::{FaultPhase, ReadError};
-use partita_reports::run::{RunFile, Summary};
+use partita_stored_run::{RunFile, Summary};
 
 use crate::judge::violations::{self, Violation};
 use crate::os::files;
@@ -27,7 +27,7 @@ pub(super) struct Sighting {
     pub(super) faults: BTreeMap<u64, Span>,
     /// In virtual time, the requests of the load.
     pub(super) requests: Vec<Request>,
-    pub(super) hits: Vec<partita_reports::hit::Hit>,
+    pub(super) hits: Vec<partita_stored_run::hit::Hit>,
     /// The keys and arguments of the violation's operations, as a request might spell them.
     pub(super) data: BTreeSet<String>,
     /// Whether its run has waited too briefly to tell work that is stuck from work that is late.

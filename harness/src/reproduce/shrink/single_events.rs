@@ -1,6 +1,6 @@
 //! The order in which single events are tried in place of faults.
 
-use partita_reports::hit::{Hit, What};
+use partita_stored_run::hit::{Hit, What};
 
 use super::pins::has_events;
 use super::plan_reductions::{changed, with_seed};

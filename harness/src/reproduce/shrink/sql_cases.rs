@@ -11,7 +11,7 @@ use crate::triage::known::{self, Suppression};
 /// One case for each trigger.
 pub(super) fn of(plan: &Plan, run: &Path, suppressions: &[Suppression]) -> anyhow::Result<Vec<Case>> {
     let mut cases: Vec<Case> = Vec::new();
-    for failed in TestCases::of(&partita_reports::load(run)?.history)?.failed {
+    for failed in TestCases::of(&partita_stored_run::load(run)?.history)?.failed {
         let mut case = Case {
             anomalies: vec![failed.violation.anomaly.name().into()],
             story: failed.violation.story,

@@ -395,7 +395,7 @@ fn a_fault_that_came_after_the_violation_or_never_is_no_trigger() {
 
 #[test]
 fn of_many_stalls_the_one_that_matters_is_pinned_though_the_harm_shows_only_in_the_end() {
-    use partita_reports::hit::{Hit, Stall, What};
+    use partita_stored_run::hit::{Hit, Stall, What};
     let original = changed(&fourteen("raft --virtual-time"), |it| {
         it.faults.truncate(1);
         (it.faults[0].fault, it.faults[0].at_ms, it.faults[0].for_ms) = ("stall".into(), 0, 20_000);

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
 
 use humantime::format_rfc3339_seconds;
+use partita_stored_run::secrets::load_hidden;
 
 use super::guesses::Evidence;
 use super::other_ways::trigger_of;
@@ -16,7 +17,6 @@ use crate::triage::known::{self, Suppression};
 use crate::triage::signature::Signature;
 use crate::triage::trigger::{Trigger, has_fault, with_milder};
 use crate::triage::{Case, Shrank};
-use crate::verdict::secrets::load_hidden;
 
 /// A plan must pass so often without something to show that it needs that, and fail so often with it.
 const TRIES: u64 = 3;

@@ -6,16 +6,16 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-pub(super) use partita_reports::cause::SMALL_PLAN;
-use partita_reports::cause::{self, Cause, Established};
-use partita_reports::run::{FORMAT, RunFile, SHRUNK_STEPS, Summary};
+pub(super) use partita_stored_run::cause::SMALL_PLAN;
+use partita_stored_run::cause::{self, Cause, Established};
+use partita_stored_run::secrets::load_hidden;
+use partita_stored_run::{FORMAT, RunFile, SHRUNK_STEPS, Summary};
 
 use super::starts;
 use crate::os::files;
 use crate::os::own_executable::{command, from_here};
 use crate::plan::{Plan, RunRequest};
 use crate::run::observe::traffic;
-use crate::verdict::secrets::load_hidden;
 
 /// Its folder, unless it belongs to a case.
 pub(crate) const FOLDER: &str = "small-run";
@@ -63,7 +63,7 @@ pub(super) fn keep(
 }
 
 fn cause_of(
-    run: &partita_reports::Run,
+    run: &partita_stored_run::Run,
     plan: &Plan,
     passed: &BTreeMap<u64, Vec<PathBuf>>,
 ) -> anyhow::Result<Cause> {
@@ -82,7 +82,7 @@ fn cause_of(
         pinned: pinned.map(|it| it.id).collect(),
         lines: Vec::new(),
     };
-    cause.lines = telling_lines::find(run, passed, &cause::moments(run, &cause));
+    cause.lines = telling_lines::find(run, passed, &partita_reports::cause::moments(run, &cause));
     Ok(cause)
 }
 

@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use partita_reports::cause::{CLIENTS, Line};
-use partita_reports::{Run, logged_us};
+use partita_stored_run::Run;
+use partita_stored_run::cause::{CLIENTS, Line};
+use partita_stored_run::log_timestamps::logged_us;
+use partita_stored_run::secrets::mask;
 
 use crate::run::directory::node_directory;
 use crate::run::virtual_time::timed_logs;
 use crate::text::log_templates::template;
-use crate::text::wire::mask;
 
 const LINES_MAX: usize = 8;
 const LINE_CHARS_MAX: usize = 400;
@@ -123,7 +124,7 @@ fn lines(run: &Run) -> Vec<Line> {
 /// `written` is when the line had arrived, in microseconds since 1970. Without that, its timestamp has to do.
 fn line(run: &Run, node: &str, text: &str, written: Option<i64>) -> Line {
     let at_us = written
-        .map(|it| partita_reports::log_times::of_line(text, it))
+        .map(|it| partita_stored_run::log_times::of_line(text, it))
         .or_else(|| logged_us(text));
     // At the beginning of its second, a line could stand before the fault that it is about.
     let rough = written.is_none() && at_us.is_some_and(|us| us % SECOND_US == 0);

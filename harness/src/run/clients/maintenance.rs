@@ -149,5 +149,5 @@ pub(crate) fn failed_verifies(run: &Path) -> Vec<(String, String)> {
 
 /// The calls that a run has made.
 pub(crate) fn read(run: &Path) -> Vec<Made> {
-    partita_reports::read_records(&run.join(FILE), &mut Vec::new()).unwrap_or_default()
+    partita_stored_run::read_records(&run.join(FILE), &mut Vec::new()).unwrap_or_default()
 }

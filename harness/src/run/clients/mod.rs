@@ -18,9 +18,9 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use futures_util::future::join_all;
-use partita_checker::run::is_answer;
 use partita_generator::{Op, Poll, Turn};
 use partita_history::{Outcome, Value, object};
+use partita_stored_run::measures::is_answer;
 use partita_target::padding::Padding;
 use partita_targets::{Client, ClientOptions, ClusterTarget, Completion, Node, Request};
 use tokio::sync::watch;

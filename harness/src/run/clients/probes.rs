@@ -8,6 +8,7 @@ use futures_util::StreamExt as _;
 use futures_util::future::try_join_all;
 use futures_util::stream::FuturesUnordered;
 use partita_history::{Outcome, Value};
+use partita_stored_run::node_record::{Event, ProbeOutcome};
 use partita_targets::{Client, ClientOptions, Request};
 use tokio::time::MissedTickBehavior;
 
@@ -16,7 +17,6 @@ use super::{ClientFactory, Clients, prefixed};
 use crate::plan::Plan;
 use crate::run::lock;
 use crate::run::observe::recorder::Recorder;
-use partita_reports::node_record::{Event, ProbeOutcome};
 
 /// It has the form of a workload's keys, which stay far below this number. That fits into 32 bits.
 const KEY: &str = "r2100000000";

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use partita_history::printable;
 use partita_nemesis::{Cluster, CommandSpec};
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 
 use super::setup::RunContext;
 use crate::os::files::TARGET_VERSION;

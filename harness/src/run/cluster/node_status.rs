@@ -13,8 +13,8 @@ use futures_util::future::{join_all, try_join_all};
 use partita_consensus::GROUPS_MAX;
 use partita_history::printable;
 use partita_nemesis::fault;
-use partita_reports::run::{Metric, RunFile};
-use partita_reports::timeline;
+use partita_stored_run::node_record::{Event, LEADER, Sample};
+use partita_stored_run::{Metric, RunFile, timeline};
 use partita_target::ByGroup;
 use partita_targets::{BoxFuture, Checksum, Node, Observer, Role, Status, Target};
 use rand::seq::IteratorRandom as _;
@@ -27,7 +27,6 @@ use super::replica_progress::Progress;
 use crate::judge::cluster::recovery_failure::RecoveryFailure;
 use crate::run::lock;
 use crate::run::observe::recorder::Recorder;
-use partita_reports::node_record::{Event, LEADER, Sample};
 
 /// How often nodes are asked: several times within an election timeout.
 const PERIOD: Duration = Duration::from_millis(200);

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use partita_history::counted;
 use partita_nemesis::fault::NO_REPLICA;
-use partita_reports::groups::{if_named, order, preface};
-use partita_reports::node_record::LEADER;
+use partita_stored_run::groups::{if_named, order, preface};
+use partita_stored_run::node_record::LEADER;
 use partita_target::{ByGroup, of_only_group};
 use partita_targets::{Node, Status};
 

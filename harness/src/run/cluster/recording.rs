@@ -1,26 +1,25 @@
-//! What goes into the [record of the nodes](partita_reports::node_record) before the load, and when all is over.
+//! What goes into the [record of the nodes](partita_stored_run::node_record) before the load, and when all is over.
 
 use std::fs::File;
 use std::io::BufReader;
 
 use anyhow::Context;
 use partita_nemesis::NodeChange;
-use partita_reports::log_times;
-use partita_reports::run::RunFile;
-use partita_reports::timeline::LogReader;
+use partita_stored_run::node_record::{Event, Header};
+use partita_stored_run::timeline::LogReader;
+use partita_stored_run::{RunFile, log_times};
 use regex::bytes::Regex;
 
 use super::setup::RunContext;
 use super::startup::LiveCluster;
 use crate::run::lock;
 use crate::run::observe::logged_elections::Log;
-use partita_reports::node_record::{Event, Header};
 
 pub(crate) fn begin(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<()> {
     let (plan, facts) = (run.plan, live.launcher.target.facts());
     let has_logs = (0..plan.nodes.len()).any(|node| run.deployment.log(&live.faults.cluster, node).is_some());
     let header = Header {
-        format: partita_reports::run::FORMAT,
+        format: partita_stored_run::FORMAT,
         nodes: plan.nodes.clone(),
         has_definition: facts.definition.is_some(),
         is_attached: plan.placement.is_attached(),
@@ -78,7 +77,10 @@ pub(crate) fn finish(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result
         let mut reader = LogReader::new(name, run_us.clone(), &faults);
         let log = Log {
             pattern: pattern.as_ref(),
-            lengths: partita_reports::read_records(&path.with_file_name(log_times::FILE), &mut Vec::new())?,
+            lengths: partita_stored_run::read_records(
+                &path.with_file_name(log_times::FILE),
+                &mut Vec::new(),
+            )?,
             rewinds: Vec::from_iter(lock(&live.launcher.rewinds).log_lengths.iter().map(|it| it[node])),
         };
         let elections =

@@ -2,13 +2,13 @@
 
 use partita_nemesis::CommandSpec;
 use partita_nemesis::fault::Rewinder;
+use partita_stored_run::node_record::Event;
 use partita_target::{ProcedureCommands, ProcedureStep, StepCommand, StepPlace};
 use partita_targets::Start;
 use tokio::time::Instant;
 
 use super::cluster_operator::Operator;
 use crate::run::lock;
-use partita_reports::node_record::Event;
 
 /// The history is checked once more for each.
 const REWINDS_MAX: usize = 20;

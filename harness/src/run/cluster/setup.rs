@@ -7,7 +7,7 @@ use std::time::Instant;
 use anyhow::Context;
 use humantime::format_rfc3339_seconds;
 use partita_nemesis::sandbox::Sandbox;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 use partita_targets::Target;
 use partita_workloads::Workload;
 use tokio::runtime::Runtime;

@@ -11,6 +11,7 @@ use anyhow::{Context, anyhow};
 use futures_util::future::try_join_all;
 use humantime::format_rfc3339_micros;
 use partita_nemesis::{Cluster, PortRole, disk, fault};
+use partita_stored_run::secrets::Secrets;
 use partita_target::{ByGroup, SnapshotEvidence};
 use partita_targets::{ClientOptions, ClusterTarget, Node, Remark};
 use tokio::time::Instant;
@@ -32,7 +33,6 @@ use crate::run::observe::{assertions, node_diagnostics};
 use crate::run::watchers::online_checker::Tap;
 use crate::run::watchers::trace;
 use crate::verdict::CheckOutcome;
-use crate::verdict::secrets::Secrets;
 
 /// How long a node may take to report its status.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
@@ -424,7 +424,7 @@ impl LiveCluster {
         cluster.begin_load();
         let time_zero = TimeZero::new(recorder.moment(0).into_std(), zero);
         run.facts.note(
-            partita_reports::TIME_ZERO,
+            partita_stored_run::TIME_ZERO,
             format_rfc3339_micros(zero).to_string(),
         );
         let since_command = format!("{} ms", run.times.elapsed().as_millis());

@@ -9,7 +9,7 @@ use std::time::SystemTime;
 
 use partita_kernel::procfs;
 use partita_nemesis::Cluster;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 use partita_targets::Start;
 
 use super::cluster_operator::Launcher;

@@ -4,8 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 
-use partita_reports::log_times::{FILE, Length};
-use partita_reports::run::Summary;
+use partita_stored_run::Summary;
+use partita_stored_run::log_times::{FILE, Length};
 
 use crate::judge::circumstances::Circumstances;
 
@@ -25,7 +25,7 @@ pub(crate) fn shorten(run: &Path, summary: &Summary) -> anyhow::Result<Option<St
                 .zip(summary.time_zero_us)
                 .map(|(ns, zero)| zero.saturating_add_unsigned(ns / 1_000));
             let mut lengths: Vec<Length> =
-                partita_reports::read_records(&path.with_file_name(FILE), &mut Vec::new())?;
+                partita_stored_run::read_records(&path.with_file_name(FILE), &mut Vec::new())?;
             let near = lengths
                 .iter()
                 .filter_map(|it| Some((it.at_us.abs_diff(time?), it.bytes)))

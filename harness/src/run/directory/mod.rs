@@ -13,7 +13,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::Context;
 use partita_nemesis::diagnostics::{DATA_AT_CRASH, EARLIER_CRASHES};
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 
 use crate::os::files::{DYING, check_link, create_unique, point_latest, remove};
 use crate::plan::{Plan, RunRequest};

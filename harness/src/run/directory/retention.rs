@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use partita_checker::Verdict;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 use serde::Deserialize;
 
 use crate::os::files;

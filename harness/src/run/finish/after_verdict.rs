@@ -8,8 +8,9 @@ use std::path::Path;
 use anyhow::Context;
 use partita_checker::Verdict;
 use partita_history::History;
-use partita_reports::run::{RunFile, Summary};
-use partita_reports::{Report, Run};
+use partita_reports::Report;
+use partita_stored_run::secrets::Secrets;
+use partita_stored_run::{Run, RunFile, Summary};
 
 use super::{message_diagram, used_files};
 use crate::judge;
@@ -19,7 +20,6 @@ use crate::run::directory;
 use crate::run::directory::free_preallocated_space;
 use crate::run::observe::phase_timings::PhaseTimer;
 use crate::verdict;
-use crate::verdict::secrets::Secrets;
 
 /// Prints a warning, if there is an error.
 pub(crate) type Warn<'a> = &'a dyn Fn(anyhow::Result<()>);
@@ -39,7 +39,7 @@ pub(crate) fn load(directory: &Path, summary: Summary, history: History, warn: W
     };
     warn(draw());
     let mut run = verdict_only(directory, &summary);
-    let loaded = partita_reports::load_judged(directory, summary, history).map(|loaded| run = loaded);
+    let loaded = partita_stored_run::load_judged(directory, summary, history).map(|loaded| run = loaded);
     warn(loaded.context("the report has nothing but the verdict"));
     if let Some(note) = partita_reports::no_failover(&run) {
         run.summary.facts.insert("failover".to_owned(), note);

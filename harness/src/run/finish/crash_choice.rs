@@ -5,7 +5,7 @@ use std::ops::Range;
 use partita_checker::{Analysis, Verdict};
 use partita_history::{History, Operation, clock, printable};
 use partita_nemesis::Cluster;
-use partita_reports::crash_between::{crash_between, write_and_read};
+use partita_stored_run::crash_between::{crash_between, write_and_read};
 
 use super::judging::Judging;
 use crate::run::cluster::setup::RunContext;

@@ -12,7 +12,7 @@ use partita_nemesis::diagnostics::{
     COMMAND_LIMIT, CommandEnd, DATA_AT_CRASH, Diagnostics, KeptData, ProcessThreads,
 };
 use partita_nemesis::{Cluster, CommandSpec};
-use partita_reports::run::{DIAGNOSTICS, DISK_AT_CRASH};
+use partita_stored_run::{DIAGNOSTICS, DISK_AT_CRASH};
 use partita_targets::{ClusterTarget, Node};
 
 use super::crash_choice::Choice;

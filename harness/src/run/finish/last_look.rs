@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use anyhow::anyhow;
 use partita_nemesis::Cluster;
-use partita_reports::run::Summary;
+use partita_stored_run::Summary;
 
 use super::judging::Judging;
 use super::{after_verdict, crash_choice, diagnostics, teardown};

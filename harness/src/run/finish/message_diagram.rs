@@ -7,8 +7,8 @@ use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
 use partita_history::{History, OpId, Operation};
-use partita_reports::run::Summary;
-use partita_reports::sequence::{Arrow, Diagram, Mark, MarkKind};
+use partita_stored_run::Summary;
+use partita_stored_run::diagram::{Arrow, Diagram, Mark, MarkKind};
 use partita_target::{LOG_TIMES, LOST_MESSAGES};
 use partita_targets::{CLIENT_NAMES, MESSAGES, RecordedMessage};
 
@@ -393,7 +393,7 @@ fn draw(
         format!("the messages before this {} was answered", violation.name)
     });
     Some(Diagram {
-        format: partita_reports::run::FORMAT,
+        format: partita_stored_run::FORMAT,
         title,
         lanes,
         arrows,

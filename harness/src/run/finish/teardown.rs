@@ -8,7 +8,9 @@ use anyhow::{Context, bail, ensure};
 use nix::sys::signal::Signal;
 use partita_history::printable;
 use partita_nemesis::{Cluster, UnexpectedExit};
-use partita_reports::run::{CRASH, EXCUSED_EXITS, STACK};
+use partita_stored_run::node_record::{Entry, Event, NodeRecord};
+use partita_stored_run::secrets::Secrets;
+use partita_stored_run::{CRASH, EXCUSED_EXITS, STACK};
 
 use crate::judge::circumstances::{Circumstances, Crash, LoggedError, UnpromisedKill};
 use crate::judge::evidence::{Exits, Load, Logs, Recovery};
@@ -19,8 +21,6 @@ use crate::run::observe::seen::{Seen, TimeZero};
 use crate::run::observe::{empty_disk, logged_errors, node_diagnostics, sanitizers};
 use crate::text::log_templates::readable;
 use crate::verdict::NOT_RECOVERED;
-use crate::verdict::secrets::Secrets;
-use partita_reports::node_record::{Entry, Event, NodeRecord};
 
 /// How long killed nodes may take to exit. They need a processor for that, which a busy machine may not have for a while.
 pub(crate) const STOP_LIMIT: Duration = Duration::from_secs(30);

@@ -8,7 +8,7 @@ use anyhow::{Context, anyhow, bail};
 use futures_util::future::{LocalBoxFuture, OptionFuture};
 use partita_history::{FaultOutcome, FaultPhase};
 use partita_nemesis::{Cluster, schedule};
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 use tokio::sync::watch;
 
 use super::node_events::NodeEvents;
@@ -143,7 +143,7 @@ async fn work_under_faults(
     let now = recorder.now();
     let stopped_at = stopped_at.unwrap_or(now);
     run.facts.note(
-        partita_reports::run::LOAD_ENDED,
+        partita_stored_run::LOAD_ENDED,
         format!("{} ms", stopped_at.div_ceil(1_000_000)),
     );
     let counts = recorder.counts();
@@ -272,7 +272,7 @@ async fn save_violation(run: &RunContext<'_>, live: &LiveCluster, alarm: &Alarm)
         (cluster.name(node).to_owned(), bytes)
     });
     let moment = serde_json::json!({
-        "format": partita_reports::run::FORMAT,
+        "format": partita_stored_run::FORMAT,
         "time": alarm.time,
         "key": alarm.violation.key,
         "position": alarm.violation.position,

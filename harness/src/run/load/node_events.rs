@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use partita_consensus::{Checker, Transition};
 use partita_generator::milestone::Milestone;
+use partita_stored_run::node_record::Event;
 use partita_targets::Status;
 use regex::bytes::Regex;
 
@@ -20,7 +21,6 @@ use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
 use crate::run::observe::logged_elections::term;
 use crate::run::watchers::trace;
-use partita_reports::node_record::Event;
 
 /// How often the nodes are looked at if a fault is to strike at an event, and otherwise.
 const AIMED_PERIOD: Duration = Duration::from_millis(5);

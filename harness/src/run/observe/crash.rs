@@ -2,11 +2,11 @@
 
 use nix::sys::signal::Signal;
 use partita_nemesis::UnexpectedExit;
+use partita_stored_run::secrets::Secrets;
 use partita_target::stack_trace::{Trace, functions_of_record, is_fatal};
 
 use crate::judge::circumstances::Crash;
 use crate::text::log_templates::error_template;
-use crate::verdict::secrets::Secrets;
 
 /// The signals with which a user or a service manager ends a job.
 const ENDING: [Signal; 3] = [Signal::SIGHUP, Signal::SIGINT, Signal::SIGTERM];

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 
-use partita_reports::run::Summary;
+use partita_stored_run::Summary;
 
 use crate::run::lock;
 

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::UNIX_EPOCH;
 
 use partita_nemesis::Cluster;
-use partita_reports::log_times::{FILE, Length};
+use partita_stored_run::log_times::{FILE, Length};
 
 use crate::plan::Plan;
 

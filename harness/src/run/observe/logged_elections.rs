@@ -3,12 +3,11 @@
 use std::collections::BTreeMap;
 use std::io::{self, BufRead};
 
-use partita_checker::run::RoleChange;
-use partita_reports::log_times::{Length, arrival_us};
-use partita_reports::timeline::LogReader;
+use partita_stored_run::log_times::{Length, arrival_us};
+use partita_stored_run::measures::RoleChange;
+use partita_stored_run::node_record::Event;
+use partita_stored_run::timeline::LogReader;
 use regex::bytes::Regex;
-
-use partita_reports::node_record::Event;
 
 /// Generous, since a secret that is cut in two can't be hidden any more.
 const LINE_MAX: usize = 2_000;

@@ -9,7 +9,7 @@ use std::path::Path;
 
 use memchr::{memchr, memmem, memrchr};
 use partita_history::printable;
-use partita_reports::log_times::{FILE, Length};
+use partita_stored_run::log_times::{FILE, Length};
 use partita_target::TargetFacts;
 use partita_target::stack_trace::{self, PANIC_SIGNS, Trace};
 use regex::bytes::RegexBuilder;
@@ -117,7 +117,7 @@ pub(crate) fn search(
         return Ok(Found::default());
     }
     found.sort_by_key(|it| it.0);
-    let lengths: Vec<Length> = partita_reports::read_records(&log.with_file_name(FILE), &mut Vec::new())?;
+    let lengths: Vec<Length> = partita_stored_run::read_records(&log.with_file_name(FILE), &mut Vec::new())?;
     let time = |at| {
         Some(
             (lengths.iter().find(|it| it.bytes > at)?.at_us - time_zero_us?)

@@ -6,13 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use partita_nemesis::{Cluster, UnexpectedExit};
-
+use partita_stored_run::secrets::Secrets;
 use partita_targets::{ClusterTarget, Remark, Target};
 
 use crate::judge::remarks::breach;
 use crate::run::progress::Progress;
 use crate::text::log_templates::readable;
-use crate::verdict::secrets::Secrets;
 
 /// How often a run looks for trouble to show.
 const WATCH_EVERY: Duration = Duration::from_millis(250);

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
-use partita_reports::run::Phase;
+use partita_stored_run::Phase;
 
 use crate::run::lock;
 

@@ -7,17 +7,17 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use anyhow::Context;
-use partita_checker::run::OutageTracker;
 use partita_consensus::explain::clock_line;
 use partita_history::History;
 use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
 use partita_nemesis::Cluster;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
+use partita_stored_run::measures::OutageTracker;
+use partita_stored_run::node_record::{self, Entry, Header};
 use tokio::time::Instant;
 
 use crate::run::lock;
 use crate::run::progress::Counts;
-use partita_reports::node_record::{self, Entry, Header};
 
 /// Records events, and counts them.
 ///

@@ -2,7 +2,7 @@
 
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
-use partita_reports::hit::Hit;
+use partita_stored_run::hit::Hit;
 use serde::{Deserialize, Serialize};
 
 use super::resources::Hindrances;

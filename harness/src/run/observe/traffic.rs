@@ -8,14 +8,14 @@ use partita_history::History;
 use partita_nemesis::Cluster;
 use partita_nemesis::hits::Sent;
 use partita_protocols::described::{self, Described};
-use partita_reports::run::{FORMAT, Summary};
-use partita_reports::sequence::traffic::{Entry, Message, Purpose};
-use partita_reports::sequence::{Diagram, LATE_US, Mark, MarkKind, TRAFFIC};
+use partita_stored_run::diagram::{Diagram, LATE_US, Mark, MarkKind, TRAFFIC};
+use partita_stored_run::secrets::Secrets;
+use partita_stored_run::traffic::{Entry, Message, Purpose};
+use partita_stored_run::{FORMAT, Summary};
 
 use crate::os::files;
 use crate::run::virtual_time::timed_logs::fault_lines;
 use crate::text::wire::peers::{self, Decoder};
-use crate::verdict::secrets::Secrets;
 
 const ARROWS_MAX: usize = 150;
 /// The head of an HTTP message and its body are written closer together than this, in nanoseconds.
@@ -137,7 +137,7 @@ fn with_bodies(writes: Vec<Sent>) -> Vec<Sent> {
 
 /// The last messages that were sent or received before the first violation.
 pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> Option<Diagram> {
-    let mut all: Vec<Message> = partita_reports::read_records(&run.join(TRAFFIC), &mut Vec::new()).ok()?;
+    let mut all: Vec<Message> = partita_stored_run::read_records(&run.join(TRAFFIC), &mut Vec::new()).ok()?;
     let violation = summary
         .checks
         .iter()

@@ -315,7 +315,7 @@ async fn final_reads(
     let (began, mut generator) = (Instant::now(), operations.take_final());
     let began_ms = live.recorder.now() / 1_000_000;
     run.facts
-        .note(partita_reports::FINAL_READS_BEGAN, format!("{began_ms} ms"));
+        .note(partita_stored_run::FINAL_READS_BEGAN, format!("{began_ms} ms"));
     if let Some(cold_keys) = cold_keys {
         operations.finally(
             cold_keys.final_reads(generator),

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use partita_reports::groups::if_named;
+use partita_stored_run::groups::if_named;
+use partita_stored_run::node_record::Event;
 use partita_target::ByGroup;
 use partita_targets::Contents;
 use tokio::time::{Instant, sleep};
@@ -18,7 +19,6 @@ use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
 use crate::run::observe::recorder::Recorder;
 use crate::verdict::CheckOutcome;
-use partita_reports::node_record::Event;
 
 const PERIOD: Duration = Duration::from_millis(100);
 /// Between checksums during the load, which may be expensive.

@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 
 use partita_history::History;
-use partita_reports::sequence::{Diagram, Mark, MarkKind};
+use partita_stored_run::diagram::{Diagram, Mark, MarkKind};
 use partita_targets::RecordedMessage;
 
 use super::timed_logs::{fault_lines, log_lines};

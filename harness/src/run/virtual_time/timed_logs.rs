@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 
 use partita_history::{FaultOutcome, FaultPhase, History};
-use partita_reports::log_times::Length;
+use partita_stored_run::log_times::Length;
 use partita_target::LOG_TIMES;
 
 use crate::run::directory::node_directory;

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_nemesis::Cluster;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 
 use crate::plan::{Load, Plan};
 

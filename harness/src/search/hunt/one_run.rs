@@ -7,8 +7,8 @@ use std::time::Duration;
 use anyhow::anyhow;
 use partita_checker::Verdict;
 use partita_history::{FaultOutcome, FaultPhase};
-use partita_reports::Run;
-use partita_reports::run::RunFile;
+use partita_stored_run::node_record::NodeRecord;
+use partita_stored_run::{Run, RunFile};
 use partita_targets::RecordedMessage;
 
 use super::capacity::Capacity;
@@ -25,7 +25,6 @@ use crate::run::directory;
 use crate::run::finish::message_diagram;
 use crate::run::subprocess::{self, Check, Outcome};
 use crate::verdict::CheckKind;
-use partita_reports::node_record::NodeRecord;
 
 /// A run's outcome, the name of its directory, and its result.
 pub(super) type Finished = (Outcome, String, RunResult);
@@ -83,7 +82,7 @@ pub(super) fn run(
             outcome: Some(Box::new(outcome)),
         });
     }
-    let run = partita_reports::load(&outcome.run_dir)?;
+    let run = partita_stored_run::load(&outcome.run_dir)?;
     let messages = message_diagram::of_nodes(&outcome.run_dir, &run.summary.nodes)?;
     let test_cases = RunFile::TestCases.of(&outcome.run_dir);
     let liveness = Stored::read(&run.directory)?.unwrap_or_default();

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use partita_generator::possible_fault::FaultRole;
 use partita_history::{FaultOutcome, FaultPhase};
 use partita_nemesis::fault::{self, Capability};
-use partita_reports::Run;
+use partita_stored_run::Run;
+use partita_stored_run::groups::named;
+use partita_stored_run::node_record::{Event, NodeRecord};
+use partita_stored_run::timeline::tenures;
 use serde::Serialize;
 
 use crate::judge::circumstances::{ReachedGroups, Traced};
 use crate::plan::Plan;
-use partita_reports::groups::named;
-use partita_reports::node_record::{Event, NodeRecord};
-use partita_reports::timeline::tenures;
 
 /// A restart is just after a vote if it comes so soon. The election may then still be open.
 const JUST_AFTER_NS: u64 = 1_000_000_000;

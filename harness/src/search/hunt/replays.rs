@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use partita_checker::Verdict;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 
 use super::Hunt;
 use super::saved_state::{RunResult, Schedule};

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use partita_reports::cause::SMALL_PLAN;
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
+use partita_stored_run::cause::SMALL_PLAN;
 
 use super::directory::HuntDir;
 use super::hunting::Finding;

@@ -3,7 +3,7 @@
 use partita_generator::hunt::waste::Spent;
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
 use partita_nemesis::fault;
-use partita_reports::Run;
+use partita_stored_run::Run;
 
 use crate::plan::Plan;
 

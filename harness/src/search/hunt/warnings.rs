@@ -4,8 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use partita_history::{clock, printable};
-use partita_reports::Run;
-use partita_reports::run::WARNINGS;
+use partita_stored_run::{Run, WARNINGS};
 use serde::{Deserialize, Serialize};
 
 use crate::judge::liveness::Stored;

@@ -1,9 +1,10 @@
 //! The messages between members of etcd: `raftpb.Message` in the framings of its package `rafthttp`.
 
 use partita_protocols::described::{self, Described, Purpose};
+use partita_stored_run::secrets::mentions;
 use prost::Message as _;
 
-use super::{Reader, Unread, mentions, transport, value};
+use super::{Reader, Unread, transport, value};
 
 /// `raftpb.MessageType`, in the order of its numbers. Later ones never leave a node.
 const TYPES: &str = "Hup Beat Prop App AppResp Vote VoteResp Snap Heartbeat HeartbeatResp Unreachable SnapStatus CheckQuorum TransferLeader \

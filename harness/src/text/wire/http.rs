@@ -1,6 +1,7 @@
 //! HTTP/1: the first line, the headers that say something, and the body.
 
-use super::secrets::{among, mentions};
+use partita_stored_run::secrets::{among, mentions};
+
 use super::{HIDDEN, Reader, content, shorten, unknown, value};
 
 const ROUTINE: &str = "host user-agent date server connection keep-alive transfer-encoding vary expect te \

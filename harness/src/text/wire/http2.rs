@@ -1,6 +1,8 @@
 //! HTTP/2, which gRPC uses: only the texts in the bodies. Headers are compressed with the help of all earlier ones.
 
-use super::{HIDDEN, Reader, mask, mentions};
+use partita_stored_run::secrets::{mask, mentions};
+
+use super::{HIDDEN, Reader};
 
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 const DATA: u8 = 0;

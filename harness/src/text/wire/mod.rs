@@ -9,17 +9,15 @@ mod mysql;
 pub(crate) mod peers;
 mod postgres;
 mod redis;
-mod secrets;
 #[cfg(test)]
 mod tests;
 
 use partita_protocols::described::{Described, Purpose};
 
-pub(crate) use secrets::{found_secrets, mask, mentions};
+use partita_stored_run::secrets::{self, HIDDEN, escaped, mask};
 
 /// Requests and replies are recorded up to this many bytes.
 const RECORDED: usize = 2048;
-const HIDDEN: &str = "***";
 const LOGIN: &str = "(login)";
 /// Stands for bytes whose beginning, which would tell whether they are secret, is missing.
 const FRAGMENT: &str = "(part of a message)";
@@ -100,17 +98,6 @@ fn shorten(text: &str, most: usize) -> String {
         Some((end, _)) => format!("{}…", &short[..end]),
         None => short,
     }
-}
-
-fn escaped(bytes: &[u8]) -> String {
-    let mut text = String::new();
-    for &byte in bytes {
-        match byte {
-            b' '..=b'~' => text.push(byte.into()),
-            _ => text.extend(byte.escape_ascii().map(char::from)),
-        }
-    }
-    text
 }
 
 fn unknown(bytes: &[u8]) -> String {

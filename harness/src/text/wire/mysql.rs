@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use super::secrets::{mentions, names_secret};
+use partita_stored_run::secrets::{mentions, names_secret};
+
 use super::{Exchange, FRAGMENT, HIDDEN, LOGIN, Reader, both, error, lines_or, signed, statement, value};
 
 const QUOTES: &[u8] = b"'\"";

@@ -1,6 +1,7 @@
 //! Redis's protocol, versions 2 and 3.
 
-use super::secrets::{among, mentions, names_secret};
+use partita_stored_run::secrets::{among, mentions, names_secret};
+
 use super::{Exchange, FRAGMENT, RECORDED, Reader, error, shorten, unknown, value};
 
 pub(super) fn starts(bytes: &[u8]) -> bool {

@@ -1,4 +1,6 @@
-use super::{mask, texts};
+use partita_stored_run::secrets::mask;
+
+use super::texts;
 
 /// Connections of redis-cli, psql, pgbench, MariaDB's clients and curl, with `hunter2` for each secret.
 /// Each exchange has three lines: the request and the reply in hex, and their texts.

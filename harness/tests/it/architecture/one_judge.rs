@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 
 use super::{imports, sources};
 use crate::support::root;

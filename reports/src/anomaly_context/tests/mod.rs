@@ -4,10 +4,10 @@ use partita_history::{
     Call, ClockChange, DirectedLink, Event, EventType, FaultEffect, FaultEvent, FaultOutcome, FaultPhase,
     FaultValue, History, OpEvent, Value,
 };
+use partita_stored_run::Metric;
 
 use self::verify::{Drawn, run_of};
 use super::*;
-use crate::run::Metric;
 
 const MS: u64 = 1_000_000;
 
@@ -160,7 +160,7 @@ fn the_logs_of_a_node_whose_clock_was_changed_are_not_believed() {
     let (mut run, _) = stale();
     run.metrics.clear();
     run.summary.time_zero_us = Some(0);
-    run.logs = vec![crate::load_run::NodeLog {
+    run.logs = vec![partita_stored_run::NodeLog {
         node: "n3".into(),
         lines: vec![r#"1970-01-01T00:00:02.000Z now {"role":"leader","term":2,"leader":"n3"}"#.into()],
         cut: false,
@@ -292,7 +292,7 @@ fn cut(faults: &[(&str, &str, FaultOutcome, &[&str], u64)]) -> Option<String> {
         planned.value.what = format!("{shape}: in words");
         events.extend([planned, injected]);
     }
-    crate::old_run_formats::fill_in_effects(&mut events);
+    partita_stored_run::old_run_formats::fill_in_effects(&mut events);
     let nodes = [1, 2, 3, 4, 5].map(|n| format!("n{n}"));
     let mut history = History::default();
     history.faults = events;

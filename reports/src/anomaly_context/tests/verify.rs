@@ -10,6 +10,7 @@ use partita_history::{
     Call, ClockChange, DirectedLink, FaultEffect, FaultEvent, FaultOutcome, FaultPhase, FaultValue, History,
     OpId, Value,
 };
+use partita_stored_run::{Metric, Run};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -17,8 +18,6 @@ use super::MS;
 use crate::anomaly_context::claim::{Claim, Gist, Order};
 use crate::anomaly_context::context::Context;
 use crate::anomaly_op_labels::OpLabels;
-use crate::load_run::Run;
-use crate::run::Metric;
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -349,7 +348,7 @@ fn every_claim_about_nodes_is_true_and_no_fault_is_told_twice() {
             culprit: anomaly.culprit,
             labels: OpLabels::of(&run, anomaly),
         };
-        let (gist, claims) = context.claims(anomaly, &crate::timeline::Timeline::of_run(&run));
+        let (gist, claims) = context.claims(anomaly, &partita_stored_run::timeline::Timeline::of_run(&run));
         let mut told = BTreeSet::new();
         for (at, claim) in claims.iter().enumerate() {
             let previous = at.checked_sub(1).map(|at| &claims[at]);

@@ -3,11 +3,11 @@
 use partita_checker::{Anomaly, AnomalyKind};
 use partita_consensus::explain::{Claim, Trail};
 use partita_history::{OpId, Operation, Outcome, clock};
+use partita_stored_run::Run;
+use partita_stored_run::history_queries::ended;
+use partita_stored_run::missed_operation::missed;
 
 use crate::anomaly_op_labels::OpLabels;
-use crate::history_queries::ended;
-use crate::load_run::Run;
-use crate::missed_operation::missed;
 
 pub(super) struct MissedWrite<'a> {
     write: Operation<'a>,

@@ -11,13 +11,12 @@ use std::rc::Rc;
 use partita_checker::Verdict;
 use partita_consensus::explain::{Frame, Frames, NodeState, group_in};
 use partita_history::OpId;
+use partita_stored_run::{Run, RunFile, compression, groups, read_json, shown_group};
 use serde::{Deserialize, Serialize};
 
 use self::missed_write::MissedWrite;
 use super::seconds;
-use crate::load_run::{Run, read_json};
-use crate::run::RunFile;
-use crate::{columns, compression, display, groups, shown_group};
+use crate::{columns, display};
 
 /// How large the compressed frames may be: at least, however much the operations take, and at most.
 const BYTES_MIN: usize = 40_000;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use partita_history::{DirectedLink, Event, FaultEffect, FaultEvent, FaultOutcome, FaultPhase, FaultValue};
-use partita_reports::run::Metric;
+use partita_stored_run::Metric;
 
 use super::{Course, MS};
 

@@ -8,7 +8,7 @@ use partita_checker::{
     StaleReads, Step, Stuck, Verdict,
 };
 use partita_history::{Event, History, OpId, Outcome, Value};
-use partita_reports::run::{Outcomes, Rate, Summary};
+use partita_stored_run::{Outcomes, Rate, Summary};
 
 use super::load::{CAST, FRESH, STALE};
 use super::{Course, MS};
@@ -276,10 +276,10 @@ pub(super) fn summary(events: &[Event], course: &Course, name: &str) -> Summary 
             ok: ok as f64 / course.seconds as f64,
         },
         operations,
-        faults: partita_checker::run::count_faults(&history.faults),
+        faults: partita_stored_run::measures::count_faults(&history.faults),
         not_exercised: vec!["kill was never healed while another fault was in force".into()],
         facts: [
-            (partita_reports::TIME_ZERO, "2026-11-21T04:05:00.000000Z"),
+            (partita_stored_run::TIME_ZERO, "2026-11-21T04:05:00.000000Z"),
             ("partita", "0.1.0"),
             ("kernel", "6.12.8"),
             ("first operation after", "1.9 s"),

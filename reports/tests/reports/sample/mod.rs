@@ -9,12 +9,11 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::Path;
 
+use load::{FRESH, Load, STALE};
 use partita_checker::Verdict;
 use partita_history::{Event, Value, jsonl};
-use partita_reports::run::{FaultCount, Metric, Rate, Summary};
-use partita_reports::sequence::{Arrow, Diagram, Mark, MarkKind};
-
-use load::{FRESH, Load, STALE};
+use partita_stored_run::diagram::{Arrow, Diagram, Mark, MarkKind};
+use partita_stored_run::{FaultCount, Metric, Rate, Summary};
 
 /// A millisecond, in nanoseconds.
 const MS: u64 = 1_000_000;

@@ -9,7 +9,8 @@ use partita_checker::transactions::Level;
 use partita_checker::{FailMeaning, InitialState, Model, NilReads, ObjectLevel, Options, Verdict};
 use partita_generator::Random;
 use partita_history::{Call, History, Value};
-use partita_reports::{Report, Run};
+use partita_reports::Report;
+use partita_stored_run::Run;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value as Json, json};
 

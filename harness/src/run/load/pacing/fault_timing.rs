@@ -17,9 +17,9 @@
 
 use std::collections::BTreeSet;
 
-use partita_checker::run::OutageTracker;
 use partita_generator::faults::PlannedFault;
 use partita_nemesis::fault::hits_leader;
+use partita_stored_run::measures::OutageTracker;
 
 /// The election time that drawn schedules assume.
 const DRAWN_ELECTION: u64 = 1_000;

@@ -27,8 +27,7 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 use partita_checker::{Analysis, Verdict};
 use partita_history::{Event, EventType, History, Value, counted};
-
-use partita_reports::run::RunFile;
+use partita_stored_run::RunFile;
 
 pub(super) use self::faults::Running;
 use self::search::Search;

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use partita_history::Outcome;
-use partita_reports::run::Metric;
-use partita_reports::{NodeLog, Run, logged_us};
+use partita_stored_run::log_timestamps::logged_us;
+use partita_stored_run::{Metric, NodeLog, Run};
 use partita_targets::RecordedMessage;
 use serde::{Deserialize, Serialize};
 

@@ -1,0 +1,31 @@
+//! Small queries on the operations and fault events of a history.
+
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, Operation};
+
+/// When an operation completed, or when it was invoked if it never completed.
+pub fn ended(operation: &Operation<'_>) -> u64 {
+    operation.completed.unwrap_or(operation.invoked).time
+}
+
+/// Whether the history has timestamps, and not only an order of events.
+pub fn is_timed(history: &History) -> bool {
+    history.operations().any(|operation| operation.invoked.time > 0)
+}
+
+/// Whether this event injects a fault that may have taken effect.
+pub fn injected(fault: &FaultEvent) -> bool {
+    fault.value.phase == FaultPhase::Injected && fault.value.outcome != Some(FaultOutcome::Skipped)
+}
+
+/// When a fault began to act. The event's own time is later: that of the probe which confirmed it.
+pub fn began(fault: &FaultEvent) -> u64 {
+    fault.between().0
+}
+
+/// What happened to the nodes that a fault hit, to follow "n1 was": `killed`.
+pub fn were(fault: &FaultEvent) -> String {
+    match &fault.value.effect {
+        Some(effect) if !effect.nodes_were.is_empty() => effect.nodes_were.clone(),
+        _ => format!("hit by {}", fault.f),
+    }
+}

@@ -1,0 +1,327 @@
+//! Finds secrets by the names next to them and by their shapes.
+
+/// What stands in the place of a secret.
+pub const HIDDEN: &str = "***";
+
+/// These count anywhere in a name, whatever separates its parts.
+const STEMS: &str = "password passwd passphrase passcode secret token cookie credential authorization apikey \
+    accesskey privatekey signingkey encryptionkey masterkey accountkey subscriptionkey authkey sessionkey \
+    sessionid sessid requirepass masterauth signature authenticationstring csrf xsrf";
+/// These count only as a whole part, so that `author` and `passed` don't.
+const PARTS: &str = "pass pwd pw auth auth2 oauth jwt sig otp session sess identified";
+
+/// These bytes as text, with escapes for all but printable ASCII.
+pub fn escaped(bytes: &[u8]) -> String {
+    let mut text = String::new();
+    for &byte in bytes {
+        match byte {
+            b' '..=b'~' => text.push(byte.into()),
+            _ => text.extend(byte.escape_ascii().map(char::from)),
+        }
+    }
+    text
+}
+
+fn in_name(byte: u8) -> bool {
+    byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-'
+}
+
+pub fn among(words: &str, word: &[u8]) -> bool {
+    words
+        .split(' ')
+        .any(|known| known.as_bytes().eq_ignore_ascii_case(word))
+}
+
+fn is_secret(name: &[u8]) -> bool {
+    let letters = name.iter().filter(|byte| byte.is_ascii_alphanumeric());
+    let letters: String = letters
+        .map(|byte| char::from(byte.to_ascii_lowercase()))
+        .collect();
+    let mut parts = name
+        .split(|byte| !byte.is_ascii_alphanumeric())
+        .flat_map(|part| part.chunk_by(|a, b| !(a.is_ascii_lowercase() && b.is_ascii_uppercase())));
+    letters.len() > 1
+        && !letters.ends_with("idempotencytoken")
+        && !letters.contains("fenc")
+        && (STEMS.split(' ').any(|stem| letters.contains(stem)) || parts.any(|part| among(PARTS, part)))
+}
+
+/// Whether these bytes have a name that secrets have.
+pub fn mentions(bytes: &[u8]) -> bool {
+    bytes.split(|&byte| !in_name(byte)).any(is_secret)
+}
+
+/// A script or a document is no name, and is masked by itself.
+pub fn names_secret(word: &[u8]) -> bool {
+    std::str::from_utf8(word).is_ok() && !word.iter().any(|byte| b"\"(\n".contains(byte)) && mentions(word)
+}
+
+/// The text with `***` for its passwords, tokens and cookies.
+pub fn mask(text: &str) -> String {
+    let line = |line: &str| {
+        let upper = line.to_ascii_uppercase();
+        let verbs = [
+            "INSERT INTO ",
+            "UPDATE ",
+            "SELECT ",
+            "DELETE FROM ",
+            "SET PASSWORD ",
+            "IDENTIFIED ",
+        ];
+        match verbs.iter().filter_map(|verb| upper.find(verb)).min() {
+            Some(at) => format!("{}{}", &line[..at], literals(&line[at..], b"'", false)),
+            None => line.into(),
+        }
+    };
+    named(&text.split('\n').map(line).collect::<Vec<_>>().join("\n"), false)
+}
+
+pub fn mask_sql(sql: &str, quotes: &[u8]) -> String {
+    named(&literals(sql, quotes, true), true)
+}
+
+fn span(bytes: &[u8], test: impl Fn(u8) -> bool) -> usize {
+    bytes.iter().take_while(|&&byte| test(byte)).count()
+}
+
+/// Hides all literals of a statement that mentions a secret, as it takes a parser to tell which is which.
+fn literals(sql: &str, quotes: &[u8], numbers: bool) -> String {
+    if !mentions(sql.as_bytes()) {
+        return sql.into();
+    }
+    let (mut rest, mut out) = (sql, String::new());
+    while let Some(first) = rest.chars().next() {
+        let bytes = rest.as_bytes();
+        let dollar = usize::from(first == '$');
+        let word = dollar
+            + span(&bytes[dollar..], |byte| {
+                byte.is_ascii_alphanumeric() || byte == b'_'
+            });
+        let through = |from: usize, end: &str| {
+            rest[from..]
+                .find(end)
+                .map_or(rest.len(), |at| from + at + end.len())
+        };
+        let (length, shown) = if quotes.contains(&bytes[0]) {
+            let end = through(1, &rest[..1]);
+            // Whether a backslash escapes the quote depends on the server's settings.
+            (
+                if bytes[..end - 1].ends_with(b"\\") {
+                    rest.len()
+                } else {
+                    end
+                },
+                Some("'***'"),
+            )
+        } else if first == '$' && rest[word..].starts_with('$') {
+            (through(word + 1, &rest[..word + 1]), Some("'***'"))
+        } else if rest.starts_with("/*") {
+            (through(2, "*/"), Some(" "))
+        } else if numbers && rest.starts_with("--") {
+            (through(2, "\n"), Some(" "))
+        } else {
+            (
+                word.max(first.len_utf8()),
+                (numbers && first.is_ascii_digit()).then_some(HIDDEN),
+            )
+        };
+        out.push_str(shown.unwrap_or(&rest[..length]));
+        rest = &rest[length..];
+    }
+    out
+}
+
+/// In SQL, what follows a name is a placeholder, a column or a literal that is hidden already.
+fn named(text: &str, sql: bool) -> String {
+    named_telling(text, sql, &mut |_| {})
+}
+
+/// The first word of each secret that [`mask`] finds by its name or its shape.
+pub fn found_secrets(text: &str) -> Vec<String> {
+    let mut found = Vec::new();
+    named_telling(text, false, &mut |hidden| {
+        let hidden = String::from_utf8_lossy(hidden);
+        let mut words = hidden.split(|it: char| it.is_whitespace() || "\"',;".contains(it));
+        found.extend(
+            words
+                .find(|it| !it.is_empty() && !among("bearer basic token", it.as_bytes()))
+                .map(str::to_owned),
+        );
+    });
+    found
+}
+
+fn named_telling(text: &str, sql: bool, tell: &mut dyn FnMut(&[u8])) -> String {
+    let (mut rest, mut out) = (text.as_bytes(), Vec::new());
+    while !rest.is_empty() {
+        let length = match rest {
+            [b'\\', b'x', a, b, ..] if a.is_ascii_hexdigit() && b.is_ascii_hexdigit() => 4,
+            [b'\\', b'n' | b'r' | b't', ..] => 2,
+            _ => colour(rest).max(span(rest, in_name)).max(1),
+        };
+        let (word, after) = rest.split_at(length);
+        let prefixes = [
+            "eyJ",
+            "ghp_",
+            "github_pat_",
+            "glpat-",
+            "sk_live_",
+            "sk_test_",
+            "sk-",
+            "xoxb-",
+            "AKIA",
+        ];
+        let found = if length > 15 && prefixes.iter().any(|prefix| word.starts_with(prefix.as_bytes())) {
+            Some((0, span(rest, |byte| in_name(byte) || b".+/=".contains(&byte))))
+        } else {
+            let found =
+                shaped(word, after).or_else(|| (!sql && is_secret(word)).then(|| assigned(word, after))?);
+            found.map(|(kept, hidden)| (length + kept, hidden))
+        };
+        let (kept, hidden) = found.unwrap_or((length, 0));
+        out.extend(&rest[..kept]);
+        if hidden > 0 {
+            out.extend(HIDDEN.bytes());
+            tell(&rest[kept..kept + hidden]);
+        }
+        rest = &rest[kept + hidden..];
+    }
+    String::from_utf8(out).unwrap_or_else(|error| escaped(error.as_bytes()))
+}
+
+/// The length of a terminal's colour code, which loggers put between names and values.
+fn colour(bytes: &[u8]) -> usize {
+    let Some(code) = bytes.strip_prefix(b"\x1b[") else {
+        return 0;
+    };
+    let digits = span(code, |byte| byte.is_ascii_digit() || byte == b';');
+    if code.get(digits) == Some(&b'm') {
+        digits + 3
+    } else {
+        0
+    }
+}
+
+fn line(bytes: &[u8]) -> usize {
+    span(bytes, |byte| byte != b'\n')
+}
+
+/// How many of the bytes after a word to keep, and how many to hide then.
+fn shaped(word: &[u8], after: &[u8]) -> Option<(usize, usize)> {
+    match (word, after) {
+        (b":", [b'/', b'/', url @ ..] | [b'\\', b'/', b'\\', b'/', url @ ..]) => {
+            let slashes = after.len() - url.len();
+            let host = &url[..span(url, |byte| byte > b' ' && !b"/\"".contains(&byte))];
+            let from = host
+                .iter()
+                .position(|&byte| byte == b':')
+                .map_or(0, |colon| colon + 1);
+            match host.iter().rposition(|&byte| byte == b'@') {
+                Some(at) if from <= at => Some((slashes + from, at - from)),
+                Some(at) => Some((slashes, at)),
+                // What is no port is a password that was cut or has a slash in it.
+                None if from > 0 && host[0] != b'[' && host.get(from)?.is_ascii_alphabetic() => Some((
+                    slashes + from,
+                    span(&url[from..], |byte| byte > b' ' && byte != b'@'),
+                )),
+                None => None,
+            }
+        }
+        // The address of a database, as Go's driver for MySQL writes it.
+        (b":", _) => {
+            let length = span(after, |byte| byte > b' ' && !b"@:\"".contains(&byte));
+            [&b"@tcp("[..], b"@unix("]
+                .iter()
+                .any(|it| after[length..].starts_with(it))
+                .then_some((0, length))
+        }
+        // As curl and etcdctl take a login, and Consul its key.
+        (b"--user", [b' ' | b'=', rest @ ..]) => {
+            let name = rest[..bare(rest)].iter().position(|&byte| byte == b':')? + 1;
+            Some((1 + name, bare(rest) - name))
+        }
+        (b"-encrypt" | b"--encrypt", [b'=', rest @ ..]) => Some((1, bare(rest))),
+        (b"PRIVATE", _) if after.starts_with(b" KEY-----") => Some((9, after.len() - 9)),
+        (b"PLAIN" | b"AMQPLAIN", [b'\\' | 0, ..]) => Some((0, line(after))),
+        (b"AUTH" | b"PASS" | b"SETUSER" | b"setuser", [b' ', rest @ ..]) => Some((1, line(rest))),
+        (b"IDENTIFIED" | b"identified", [b' ', b'B' | b'b', _, b' ', rest @ ..]) => quoted(rest, 4),
+        (_, [b' ', rest @ ..]) if among("bearer", word) || word == b"Basic" => Some((1, bare(rest))),
+        _ => None,
+    }
+}
+
+fn bare(bytes: &[u8]) -> usize {
+    span(bytes, |byte| byte > b' ' && !b"&\"".contains(&byte))
+}
+
+/// The inside of a string, whose quotes have backslashes if it stands in another string.
+fn quoted(bytes: &[u8], offset: usize) -> Option<(usize, usize)> {
+    let depth = span(bytes, |byte| byte == b'\\');
+    let quote = bytes.get(depth).filter(|byte| b"'\"`".contains(byte))?;
+    let inside = &bytes[depth + 1..];
+    let (mut at, mut slashes) = (0, 0);
+    while let Some(byte) = inside.get(at) {
+        if byte == quote && slashes % (2 * depth + 2) == depth {
+            if inside.get(at + 1) != Some(quote) {
+                return Some((offset + depth + 1, at - depth));
+            }
+            at += 1;
+        }
+        slashes = if *byte == b'\\' { slashes + 1 } else { 0 };
+        at += 1;
+    }
+    Some((offset + depth + 1, inside.len()))
+}
+
+/// As [`shaped`], for the value of a secret name.
+fn assigned(name: &[u8], after: &[u8]) -> Option<(usize, usize)> {
+    let slashes = span(after, |byte| byte == b'\\');
+    let closed = matches!(after.get(slashes), Some(b'"' | b'\'' | b']'));
+    if !closed
+        && matches!(
+            after,
+            [b'\\' | b'%' | 0..=8, ..] | [b'\r', b'\n', b'$', ..] | [0xef, 0xbf, 0xbd, ..]
+        )
+    {
+        // In an encoding that we don't know, the value may end anywhere.
+        return Some((0, after.len()));
+    }
+    let (mut at, mut sign) = (if closed { slashes + 1 } else { 0 }, None);
+    loop {
+        match after.get(at)? {
+            byte @ (b':' | b'=' | b'>') => sign = Some(*byte),
+            b' ' | b'\t' | b']' => {}
+            b',' if closed => {}
+            b'\r' | b'\n' if closed || sign.is_some() => {}
+            0x1b => at += colour(&after[at..]).max(1) - 1,
+            _ => break,
+        }
+        at += 1;
+    }
+    let rest = &after[at..];
+    if closed && sign.is_none() && among("auth", name) {
+        return Some((at, line(rest)));
+    }
+    if let Some(found) = quoted(rest, at) {
+        return Some(found);
+    }
+    if sign.is_none() && (at == 0 || closed) || after.starts_with(b"::") {
+        return None;
+    }
+    if closed && sign == Some(b':') && !b"[{\\b".contains(&rest[0]) {
+        return Some((at, span(rest, |byte| !b",}\n".contains(&byte))));
+    }
+    let word = &rest[..bare(rest)];
+    let length = match (sign, rest[0]) {
+        (None, _) if name[0] == b'-' || among("requirepass masterauth", name) => word.len(),
+        (None, _) if word.len() > 5 && word.iter().any(u8::is_ascii_digit) => word.len(),
+        // Prose, such as "password authentication failed", stays.
+        (None, _) => return None,
+        (_, b'[' | b'{' | b'\\' | b'|') => rest.len(),
+        _ if rest.get(word.len()) == Some(&b'"') && word.ends_with(b"(") || word == b"b" => line(rest),
+        (Some(b':'), _) if at > 1 => line(rest),
+        _ if among("cookie set-cookie authorization", name) || among("bearer basic", word) => line(rest),
+        _ => word.len(),
+    };
+    Some((at, length))
+}

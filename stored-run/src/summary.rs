@@ -1,0 +1,411 @@
+//! The files of a run directory. The harness writes them, and reports are made from nothing else.
+//!
+//! ```text
+//! plan.toml        all that is needed to repeat the run
+//! history.jsonl    every event, in order           (crate partita-history)
+//! faults.jsonl     the fault events alone
+//! metrics.jsonl    one [`Metric`] a line
+//! resources.jsonl  the memory, descriptors and threads of the nodes
+//! nodes.jsonl      all that the nodes have said, for the checks of a cluster
+//! liveness.json    when a majority was healthy, and its longest outage
+//! evidence.json    what the run was to do, and what it saw beside the above
+//! verdict.json     one [`Summary`]
+//! findings.json    what the checks found besides their verdicts
+//! violation.json   if the run stopped at its first violation: its time, and the status of the nodes
+//! messages.json    the last messages of a simulated run: one [`crate::diagram::Diagram`]
+//! nodes/<name>/    the node's log (node.log) and files; after anything but a plain pass, diagnostics/ and data-at-crash/
+//! report.html      made from the above, as are junit.xml and, after a violation, anomaly.svg
+//! ```
+//!
+//! When a run is over, `history.jsonl`, `metrics.jsonl`, `nodes.jsonl` and `resources.jsonl` are compressed ([`crate::compression`]).
+
+mod weak_pass_advice;
+
+use std::collections::BTreeMap;
+
+use partita_checker::{Analysis, Verdict};
+use serde::{Deserialize, Serialize};
+
+use crate::measures::FaultTally;
+
+/// The version of every JSON form: `verdict.json`, `run --json`, `check --json`. It grows when a member changes its
+/// meaning or goes away; members may be added at any time.
+pub const FORMAT: u32 = 1;
+
+/// The names of the [facts](Summary::facts) that reports show beside the verdict.
+pub const FIGURES: [&str; 3] = ["availability", "messages", "stable after"];
+
+/// The fact that says where the nodes' diagnostics are.
+pub const DIAGNOSTICS: &str = "diagnostics";
+/// The fact that says where the nodes' data is as a crash left it, and which crash that was.
+pub const DISK_AT_CRASH: &str = "disk at crash";
+/// The fact of a run that shrinking has kept: its steps, one on each line.
+pub const SHRUNK_STEPS: &str = "shrunk steps";
+
+/// The name of the fact that holds the time on the run's clock at which clients were told to stop, as `12345 ms`.
+pub const LOAD_ENDED: &str = "load ended";
+/// The fact that tells the longest outage of a healthy majority.
+pub const OUTAGE: &str = "outage";
+/// The facts that point out what is no violation, and what the user should know all the same. They are shown with the verdict.
+pub const WARNINGS: [&str; 10] = [
+    LAG,
+    STRAY_FILES,
+    CONTROL,
+    MACHINE,
+    EXCUSED_EXITS,
+    LONG_OUTAGE,
+    STANDSTILL,
+    DEPOSITIONS,
+    LEAK,
+    LONG_LOGS,
+];
+pub const CONTROL: &str = "control";
+pub const LAG: &str = "lagging node";
+pub const STRAY_FILES: &str = "files outside the data directory";
+pub const MACHINE: &str = "machine stood still";
+pub const EXCUSED_EXITS: &str = "excused exits";
+pub const LONG_LOGS: &str = "long logs";
+pub const LONG_OUTAGE: &str = "long outage";
+pub const STANDSTILL: &str = "replica stands still";
+pub const DEPOSITIONS: &str = "unstable leader";
+pub const LEAK: &str = "possible leak";
+/// The fact with the function and the message of the first crash.
+pub const CRASH: &str = "crash";
+/// The fact with the stack trace of the first crash.
+pub const STACK: &str = "stack";
+/// The fact of a run whose plan is the result of shrinking.
+pub const SHRUNK_PLAN: &str = "shrunk plan";
+
+/// The start of the name of each fact that says what a pass does not cover. The rest is the subject, as in `not checked: replicas`.
+const GAP: &str = "not checked: ";
+
+/// `verdict.json`: the verdict of a run, and what it tested.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Summary {
+    /// The version of this format.
+    pub format: u32,
+    /// The run's name, which is that of its directory.
+    pub run: String,
+    /// The worst verdict of all checks.
+    pub verdict: Verdict,
+    /// The exit code that goes with the verdict.
+    pub exit_code: u8,
+    /// One sentence: why this verdict.
+    pub reason: String,
+    /// The command that repeats the run.
+    pub command: String,
+    /// The seed of everything random.
+    pub seed: u64,
+    /// The system under test.
+    pub target: String,
+    /// The workload.
+    pub workload: String,
+    /// The deliberate bug that was switched on in our own servers, if any.
+    pub defect: Option<String>,
+    /// The names of the nodes.
+    pub nodes: Vec<String>,
+    /// How nodes were connected (`netns` or `proxy`), and why so.
+    pub network: String,
+    /// When the run began, in UTC, as `2026-11-21T04:05:06Z`.
+    pub started: String,
+    /// When the run's clock read 0, in microseconds since 1970 (UTC); none if that is not known.
+    pub time_zero_us: Option<i64>,
+    /// From the first to the last event, in milliseconds.
+    pub duration_ms: u64,
+    /// Why the load ended: `time limit`, `interrupted`, `violation`, ...
+    pub ended: String,
+    /// The requested and the achieved rate.
+    pub rate: Rate,
+    /// Operations by function.
+    pub operations: BTreeMap<String, Outcomes>,
+    /// Faults by name.
+    pub faults: BTreeMap<String, FaultCount>,
+    /// What was requested or expected and never happened, in words.
+    pub not_exercised: Vec<String>,
+    /// How hard the run tested; none if it has no operations.
+    pub tested: Option<Tested>,
+    /// How many snapshots nodes installed from other nodes, if they report that.
+    pub snapshots_installed: Option<u64>,
+    /// The result of each check.
+    pub checks: Vec<Analysis>,
+    /// Further facts of the run (versions, settings, times), by name.
+    pub facts: BTreeMap<String, String>,
+    /// How long each phase of the run took, in the order in which they began. Some overlap.
+    pub phases: Vec<Phase>,
+}
+
+/// A phase of a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Phase {
+    /// Its name.
+    pub name: String,
+    /// When it began, in milliseconds since the command was given.
+    pub from_ms: u64,
+    /// How long it took, in milliseconds.
+    pub ms: u64,
+}
+
+/// How long the phases took, as text: `load 30.0 s, recovery 0.4 s`. Very short ones are left out.
+pub fn times(phases: &[Phase]) -> String {
+    let long = phases.iter().filter(|phase| phase.ms >= SHOWN_MS_MIN);
+    let parts = long.map(|phase| format!("{} {:.1} s", phase.name, phase.ms as f64 / 1e3));
+    parts.collect::<Vec<_>>().join(", ")
+}
+
+/// The shortest time that rounds to a tenth of a second, in milliseconds.
+const SHOWN_MS_MIN: u64 = 50;
+
+/// How hard a run tested. A pass says no more than what was tried.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Tested {
+    /// Whether a pass is only weak evidence.
+    pub weakly: bool,
+    /// The reasons, each in a few words.
+    pub why: Vec<String>,
+    /// The share of the requested rate that was reached; none if no rate was requested.
+    pub rate_share: Option<f64>,
+    /// For how long clients sent requests, in milliseconds.
+    pub asked_ms: u64,
+    /// How much of that time was in outages: half a second or more in which nothing succeeded.
+    pub without_success_ms: u64,
+    /// The longest such outage, however short.
+    pub longest_without_success_ms: u64,
+    /// The same for writes; none if it is unknown which operations are writes.
+    pub without_write_ms: Option<u64>,
+    /// The longest such outage, however short.
+    pub longest_without_write_ms: Option<u64>,
+}
+
+impl Summary {
+    /// The verdict as a report's headline has it: `valid, weakly tested`.
+    pub fn headline(&self) -> String {
+        match self.weakness() {
+            Some(_) => format!("{}, weakly tested", self.verdict),
+            None => self.verdict.to_string(),
+        }
+    }
+
+    /// Records something that a pass does not cover.
+    pub fn add_gap(&mut self, subject: &str, what: &str) {
+        let gaps = self.facts.entry(format!("{GAP}{subject}")).or_default();
+        gaps.push_str(if gaps.is_empty() { "" } else { "; " });
+        gaps.push_str(what);
+    }
+
+    /// What a pass does not cover, by subject.
+    pub fn gaps(&self) -> impl Iterator<Item = (&str, &str)> {
+        let facts = self.facts.iter();
+        facts.filter_map(|(name, what)| Some((name.strip_prefix(GAP)?, what.as_str())))
+    }
+
+    /// The gaps of a pass in one sentence; none for any other verdict.
+    pub fn caveat(&self) -> Option<String> {
+        let gaps = Vec::from_iter(self.gaps().map(|(_, what)| what));
+        (self.verdict == Verdict::Valid && !gaps.is_empty())
+            .then(|| format!("Not checked: {}.", gaps.join("; ")))
+    }
+
+    /// Those of the [`FIGURES`] that the run has, and its longest outage, by name.
+    pub fn figures(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        FIGURES
+            .into_iter()
+            .chain([OUTAGE])
+            .filter_map(|name| Some((name, self.facts.get(name)?)))
+    }
+
+    /// The facts that point to files with more evidence, by name.
+    pub fn evidence(&self) -> impl Iterator<Item = (&'static str, &String)> {
+        [DIAGNOSTICS, DISK_AT_CRASH]
+            .into_iter()
+            .filter_map(|name| Some((name, self.facts.get(name)?)))
+    }
+
+    /// Why a pass is weak, and what to change; none for a strong pass and for any other verdict.
+    pub fn weakness(&self) -> Option<String> {
+        let tested = self.tested.as_ref().filter(|tested| tested.weakly)?;
+        (self.verdict == Verdict::Valid).then(|| {
+            // The remedies are options of a run's load. `check` has none, and none helps a system that could serve and does not.
+            let may_help = tested.asked_ms > 0 && !self.facts.contains_key(LONG_OUTAGE);
+            match weak_pass_advice::remedy(self, tested).filter(|_| may_help) {
+                Some(remedy) => format!("{}. To test more, {remedy}", tested.why.join(", ")),
+                None => tested.why.join("; "),
+            }
+        })
+    }
+}
+
+/// The rate of operations over the time of the load, per second.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Rate {
+    /// The requested rate.
+    pub asked: f64,
+    /// Operations invoked.
+    pub invoked: f64,
+    /// Operations that ended ok.
+    pub ok: f64,
+}
+
+/// How operations ended.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Outcomes {
+    /// Took effect.
+    pub ok: u64,
+    /// Certainly did not take effect.
+    pub fail: u64,
+    /// May have taken effect.
+    pub info: u64,
+}
+
+/// How often a fault was planned, and with which results.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FaultCount {
+    /// Planned by the schedule.
+    pub planned: u64,
+    /// Confirmed to be in force.
+    pub took: u64,
+    /// Not applied.
+    pub skipped: u64,
+    /// Applied, but not confirmed.
+    pub uncertain: u64,
+    /// Confirmed to be healed.
+    pub healed: u64,
+    /// The confirmed ones, by the role of the nodes that they hit.
+    pub roles: BTreeMap<String, u64>,
+    /// The results, by the role of the nodes that were hit.
+    #[serde(default)]
+    pub coverage: BTreeMap<String, Coverage>,
+}
+
+/// The results of a fault on nodes of one role. A skipped fault hit no node.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Coverage {
+    /// Nodes at which it was seen to be in force.
+    pub took: u64,
+    /// Nodes at which it was applied, but not confirmed.
+    pub uncertain: u64,
+    /// Nodes at which it was seen to be healed.
+    pub healed: u64,
+}
+
+impl From<FaultTally> for FaultCount {
+    fn from(tally: FaultTally) -> FaultCount {
+        let mut count = FaultCount {
+            planned: tally.planned,
+            took: tally.all.confirmed,
+            skipped: tally.skipped,
+            uncertain: tally.all.uncertain,
+            healed: tally.all.healed,
+            ..FaultCount::default()
+        };
+        for (role, effects) in tally.by_role {
+            let (took, uncertain, healed) = (effects.confirmed, effects.uncertain, effects.healed);
+            count.roles.extend((took > 0).then(|| (role.clone(), took)));
+            count.coverage.insert(
+                role,
+                Coverage {
+                    took,
+                    uncertain,
+                    healed,
+                },
+            );
+        }
+        count
+    }
+}
+
+/// One line of `metrics.jsonl`: the status that a node reported at some time.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Metric {
+    /// Nanoseconds since the start of the run.
+    pub time: u64,
+    /// Which node.
+    pub node: String,
+    /// Whether it answered.
+    pub up: bool,
+    /// `leader`, `follower`, `candidate`, ...
+    pub role: Option<String>,
+    /// The leadership number: Raft's term, and so on.
+    pub term: Option<u64>,
+    /// The node that it believes to be the leader.
+    pub leader: Option<String>,
+    /// The highest log position that it knows to be committed.
+    pub commit: Option<u64>,
+    /// The highest log position that it has applied.
+    pub applied: Option<u64>,
+    /// The size of its log on disk, in bytes.
+    pub log_bytes: Option<u64>,
+    /// The longest recent gap between messages from its leader, in microseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub leader_silence_us: Option<u64>,
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_history::{FaultEvent, FaultOutcome, FaultPhase, FaultValue};
+
+    use super::*;
+
+    #[test]
+    fn phases_in_words() {
+        let phases = [("load", 30_010), ("check", 49), ("report", 50)].map(|(name, ms)| Phase {
+            name: name.into(),
+            from_ms: 0,
+            ms,
+        });
+        assert_eq!(times(&phases), "load 30.0 s, report 0.1 s");
+    }
+
+    #[test]
+    fn faults_are_counted_by_role_and_outcome() {
+        let event = |phase, outcome, nodes: &[&str]| FaultEvent {
+            index: 0,
+            time: 0,
+            f: "kill".into(),
+            value: FaultValue {
+                id: 0,
+                phase,
+                outcome,
+                what: String::new(),
+                started: 0,
+                nodes: nodes.iter().map(|&node| node.into()).collect(),
+                roles: [("n1".into(), "leader".into()), ("n2".into(), "follower".into())].into(),
+                links: Vec::new(),
+                effect: None,
+                evidence: String::new(),
+                disk_losses: Vec::new(),
+                spans: Vec::new(),
+            },
+        };
+        use FaultOutcome::{Skipped, Took, Uncertain};
+        use FaultPhase::{Healed, Injected, Planned};
+        let counts = crate::measures::count_faults::<FaultCount>(&[
+            event(Planned, None, &[]),
+            event(Injected, Some(Took), &["n1", "n2"]),
+            event(Healed, Some(Took), &["n1", "n2"]),
+            event(Injected, Some(Uncertain), &["n2"]),
+            event(Healed, Some(Uncertain), &["n2"]),
+            event(Injected, Some(Took), &["n3"]),
+            event(Injected, Some(Skipped), &[]),
+        ]);
+        let kill = &counts["kill"];
+        let totals = [kill.planned, kill.took, kill.skipped, kill.uncertain, kill.healed];
+        assert_eq!(totals, [1, 2, 1, 1, 1]);
+        let cell = |took, uncertain, healed| Coverage {
+            took,
+            uncertain,
+            healed,
+        };
+        let expected = [
+            ("follower", cell(1, 1, 1)),
+            ("leader", cell(1, 0, 1)),
+            ("unknown", cell(1, 0, 0)),
+        ];
+        assert_eq!(
+            kill.coverage,
+            expected.map(|(role, cell)| (role.to_owned(), cell)).into()
+        );
+    }
+}

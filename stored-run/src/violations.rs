@@ -1,0 +1,54 @@
+//! The violations of a run in the order of time, as the harness lists them in `verdict.json`.
+
+use partita_checker::Verdict;
+use partita_history::{clock, printable};
+use serde::{Deserialize, Serialize};
+
+use crate::{Run, RunFile, read_json};
+
+/// One violation, whichever check has found it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Listed {
+    /// The name of its check.
+    pub check: String,
+    /// What it is, in a few words.
+    pub name: String,
+    /// In nanoseconds on the run's clock.
+    pub time: Option<u64>,
+    /// The nodes that show it.
+    pub nodes: Vec<String>,
+    /// The Raft groups that show it, if they have names. The first is the one that it is told of.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub groups: Vec<String>,
+    /// The position of an earlier one that can have caused it, and names its finding.
+    pub follows: Option<usize>,
+}
+
+impl Listed {
+    /// `2.490 s: stale read (n2)`
+    pub fn line(&self) -> String {
+        let time = self.time.map(|it| format!("{}: ", clock(it, 3)));
+        printable(&(time.unwrap_or_default() + &self.title())).into_owned()
+    }
+
+    /// `stale read (n2)`
+    pub fn title(&self) -> String {
+        let groups = (!self.groups.is_empty()).then(|| crate::groups::named(&self.groups));
+        match Vec::from_iter(self.nodes.iter().cloned().chain(groups)).join(", ") {
+            place if place.is_empty() => self.name.clone(),
+            place => format!("{} ({place})", self.name),
+        }
+    }
+}
+
+/// There are none for a simulation, a bare history, and a run of an earlier version.
+pub fn read(run: &Run) -> Vec<Listed> {
+    #[derive(Deserialize)]
+    struct Stored {
+        violations: Vec<Listed>,
+    }
+    let is_stored =
+        run.judged && run.summary.verdict == Verdict::Invalid && !run.directory.as_os_str().is_empty();
+    let stored = is_stored.then(|| read_json::<Stored>(&RunFile::Verdict.of(&run.directory)).ok()?);
+    stored.flatten().map_or(Vec::new(), |it| it.violations)
+}
