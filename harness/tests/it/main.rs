@@ -94,6 +94,7 @@ mod simulate;
 mod sql;
 mod sql_logins;
 mod storage_engines;
+mod stored_results;
 mod stored_runs;
 mod support;
 mod traces;

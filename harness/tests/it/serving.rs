@@ -9,13 +9,13 @@ use crate::folder::Folder;
 use crate::support::partita;
 
 /// A server of this directory, which ends with the test.
-struct Server {
+pub(crate) struct Server {
     child: Child,
     address: String,
 }
 
 impl Server {
-    fn of(directory: &Path) -> Server {
+    pub(crate) fn of(directory: &Path) -> Server {
         let mut child = partita(&["serve", "--listen", "127.0.0.1:0"])
             .arg(directory)
             .stdout(Stdio::piped())
@@ -48,7 +48,7 @@ impl Server {
         (head, answer[end + 4..].to_vec())
     }
 
-    fn get(&self, path: &str) -> (String, String) {
+    pub(crate) fn get(&self, path: &str) -> (String, String) {
         let (head, body) = self.ask(path, "localhost");
         (head, String::from_utf8_lossy(&body).into_owned())
     }

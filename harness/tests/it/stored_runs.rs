@@ -302,7 +302,8 @@ fn each_stored_run_and_snapshot_has_its_case() {
 #[test]
 fn runs_of_earlier_releases_keep_their_verdicts() {
     let within = |folder: PathBuf| fs::read_dir(folder).unwrap().map(|it| it.unwrap().path());
-    for archive in within(stored("earlier")).flat_map(within) {
+    let is_run = |it: &PathBuf| !it.ends_with("hunt.tar.gz") && !it.ends_with("matrix.tar.gz");
+    for archive in within(stored("earlier")).flat_map(within).filter(is_run) {
         let home = unpacked(&archive);
         let run = home.path().join("run");
         let recorded = stored_verdict(&run);
