@@ -61,7 +61,6 @@ mod judge;
 mod maelstrom;
 #[cfg(target_os = "linux")]
 mod matrix;
-mod matrix_run;
 mod os;
 #[cfg(target_os = "linux")]
 mod plan;
@@ -70,6 +69,7 @@ mod registry;
 mod remote;
 #[cfg(target_os = "linux")]
 mod reproduce;
+mod results;
 #[cfg(target_os = "linux")]
 mod run;
 mod script;

@@ -1,9 +1,8 @@
 //! `partita hunt TARGET`: searches for a violation with many short runs. The work is done in [`crate::search::hunt`].
 
-mod for_ci;
 mod on_machines;
 mod output;
-mod page;
+mod overview;
 mod status;
 mod stored;
 
@@ -11,29 +10,29 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 use clap::parser::ValueSource;
 use clap::{ArgMatches, Command, FromArgMatches};
 use partita_checker::Verdict;
 use serde_json::json;
 
 use self::status::Status;
+use super::matrix::add_to_step_summary;
 use super::shrink::progress_text;
-use super::{Failure, last_run, print_json, run_options, say, terminal, units};
-use crate::matrix_run::directory::RESULT;
-use crate::matrix_run::shard::Shard;
+use super::{Failure, last_run, print_json, run_options, say, units};
 use crate::os::files;
 use crate::plan::RunRequest;
 use crate::remote::{Machines, send_results};
 use crate::reproduce::confirmation::{Confirmation, InHunt, Repeat, casts_doubt};
 use crate::reproduce::shrink::Progress as Step;
 use crate::reproduce::{exact_replay, on_ext4};
+use crate::results::shards::Shard;
+use crate::results::{Overview, RESULT, markdown};
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::control;
-use crate::run::directory;
 use crate::run::progress::{self, Progress};
 use crate::search::hunt::budget::Budget;
-use crate::search::hunt::directory::{HuntDir, JUNIT, MARKDOWN, PAGE};
+use crate::search::hunt::directory::HuntDir;
 use crate::search::hunt::hunting::{Finding, Runs};
 use crate::search::hunt::reproduce::{Reproduction, reproduce};
 use crate::search::hunt::saved_state::{Corpus, Manner};
@@ -144,22 +143,23 @@ impl Arguments {
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let ended = hunt(arguments);
     if let Err(failure) = &ended {
-        add_to_step_summary(for_ci::failure(failure));
+        add_to_step_summary(|| {
+            format!(
+                "## The hunt could not run\n\n{}",
+                markdown::block(&failure.message())
+            )
+        });
     }
     if arguments.shard.is_some() && HuntDir::exists(&arguments.directory()) {
-        if let Err(failure) = &ended {
+        if let Err(failure) = &ended
+            && !arguments.directory().join(RESULT).exists()
+        {
             let result = json_result(Verdict::HarnessFailure, json!({"reason": failure.message()}));
             files::write(&arguments.directory(), RESULT, &result.to_string())?;
         }
         send_results::linger(&arguments.directory(), arguments.linger.unwrap_or_default());
     }
     ended
-}
-
-fn add_to_step_summary(markdown: String) {
-    if let Err(error) = terminal::add_to_step_summary(|| markdown) {
-        say(&format!("warning: can't write the step's summary: {error}"));
-    }
 }
 
 /// What the command line asks for, with or without `--plan`.
@@ -179,8 +179,7 @@ fn request(arguments: &Arguments) -> anyhow::Result<RunRequest> {
 
 /// A shard of the hunt in the file `like`.
 fn begin_shard(directory: &Path, like: &Path, shard: Shard) -> anyhow::Result<Hunt> {
-    let about = || format!("`{}`", like.display());
-    let corpus = Corpus::parse(&std::fs::read_to_string(like).with_context(about)?).with_context(about)?;
+    let corpus = Corpus::read(like)?;
     let request = run_options::parse_command(&corpus.command)?;
     Hunt::begin_shard(directory, request, corpus, shard.number)
 }
@@ -259,7 +258,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         shrink_time: manner.shrink_time_ms.map(Duration::from_millis),
     };
     write_so_far(&hunt, budget);
-    let (progress, _runtime) = Progress::on_own_thread(json, at_once(hunt.dir.runs()))?;
+    let (progress, _runtime) = Progress::on_own_thread(json, at_once())?;
     let (status, is_interrupted) = (Status::new(&progress, budget), || progress.is_interrupted());
     status.line(&output::start(&hunt, budget.total));
     let found = status.during(
@@ -276,7 +275,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         },
     )?;
     let summary = HuntSummary::new(&hunt, found, budget.keeps_going, progress.is_interrupted());
-    add_to_step_summary(write_result(&summary));
+    publish(&overview::of(&summary));
     match json {
         true => print_json(&output::json(&summary)),
         false => super::print_painted(
@@ -309,7 +308,7 @@ fn search(
     is_interrupted: &(dyn Fn() -> bool + Sync),
 ) -> anyhow::Result<Option<Finding>> {
     status.set_step("trying one client and no fault");
-    let failed = control::NO_FAULT.failure(&hunt.plan, &hunt.dir.path, is_interrupted);
+    let failed = control::NO_FAULT.failure(&hunt.plan, &hunt.dir.unused(control::FOLDER), is_interrupted);
     hunt.session.control = failed.filter(|it| casts_doubt(it, &hunt.plan, &hunt.suppressions));
     if let Some(failed) = &hunt.session.control {
         status.line(&format!("with one client and no fault: {}", failed.shown));
@@ -385,7 +384,12 @@ fn look_into(
 
 /// Writes what stands if the hunt is killed now.
 fn write_so_far(hunt: &Hunt, budget: Budget) {
-    write_result(&HuntSummary::new(hunt, None, budget.keeps_going, true));
+    write(&overview::of(&HuntSummary::new(
+        hunt,
+        None,
+        budget.keeps_going,
+        true,
+    )));
 }
 
 /// What was given, or else what was stored.
@@ -404,28 +408,23 @@ fn manner(arguments: &Arguments, stored: Manner) -> Manner {
     }
 }
 
-/// Writes the page, the JUnit file and the Markdown, and returns the last.
-fn write_result(summary: &HuntSummary<'_>) -> String {
-    let markdown = for_ci::markdown(summary);
-    for (name, text) in [
-        (PAGE, &page::page(summary)),
-        (MARKDOWN, &markdown),
-        (JUNIT, &for_ci::junit(summary)),
-    ] {
-        if let Err(error) = files::write(summary.directory, name, text) {
-            say(&format!("warning: {error:#}"));
-        }
+/// A hunt whose page can't be written still has its verdict.
+fn write(overview: &Overview<'_>) {
+    if let Err(error) = overview.write() {
+        say(&format!("warning: {error:#}"));
     }
-    markdown
+}
+
+/// Writes the final result, and shows it on the page of a CI job.
+fn publish(overview: &Overview<'_>) {
+    write(overview);
+    add_to_step_summary(|| markdown::markdown(overview));
 }
 
 /// What a second Ctrl-C does. The nodes of a run end with this process.
-fn at_once(runs: PathBuf) -> progress::OnInterrupt {
+fn at_once() -> progress::OnInterrupt {
     progress::OnInterrupt {
         early: "ending after this run",
-        at_once: Box::new(move || {
-            directory::remove_unfinished(&runs);
-            Verdict::HarnessFailure.exit_code()
-        }),
+        at_once: Box::new(|| Verdict::HarnessFailure.exit_code()),
     }
 }

@@ -11,13 +11,13 @@ use super::clean::remove_old;
 use super::terminal::{self, BOLD};
 use super::{Failure, print, print_json, run_options, say, simulate, units};
 use crate::matrix::{self, MatrixOptions, Parsers, on_machines, scheduler};
-use crate::matrix_run::directory::{MatrixDir, MatrixRun};
-use crate::matrix_run::matrix_test::{Kind, TestResult};
-use crate::matrix_run::summary::{MatrixSummary, json};
-use crate::matrix_run::{self, markdown};
 use crate::os::files;
 use crate::plan::RunRequest;
 use crate::remote::{Machines, Progress, send_results};
+use crate::results::matrix::summary::{MatrixSummary, json};
+use crate::results::matrix::{MatrixDir, MatrixRun};
+use crate::results::test::{Kind, TestResult};
+use crate::results::{PAGE, markdown};
 use crate::run::directory::retention::Retention;
 use crate::text::console;
 use crate::text::units::stamp;
@@ -65,7 +65,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             return Ok(Verdict::Valid);
         }
         Some(directory) => {
-            let dir = matrix::resume(directory).map_err(Failure::Usage)?;
+            let dir = MatrixDir::resume(directory).map_err(Failure::Usage)?;
             check_data_loss(&dir.matrix)?;
             dir
         }
@@ -194,16 +194,21 @@ pub(super) fn in_new_directory(
 /// Writes the reports of a matrix run that is over, and prints its result.
 pub(super) fn conclude(dir: &MatrixDir, as_json: bool) -> Result<Verdict, Failure> {
     let summary = MatrixSummary::of(dir);
-    matrix_run::write_reports(dir, &summary)?;
+    summary.write(dir)?;
     if as_json {
         print_json(&json(dir, &summary));
     } else {
         super::print_painted(&summary_text(dir, &summary));
     }
-    if let Err(error) = terminal::add_to_step_summary(|| markdown::markdown(dir, &summary)) {
+    add_to_step_summary(|| markdown::markdown(&summary.overview(dir)));
+    Ok(summary.verdict)
+}
+
+/// A CI job whose page lacks the summary still has its verdict.
+pub(super) fn add_to_step_summary(markdown: impl FnOnce() -> String) {
+    if let Err(error) = terminal::add_to_step_summary(markdown) {
         say(&format!("warning: can't write the step's summary: {error}"));
     }
-    Ok(summary.verdict)
 }
 
 fn remove_others(arguments: &Arguments, dir: &MatrixDir) -> anyhow::Result<()> {
@@ -267,7 +272,7 @@ fn summary_text(dir: &MatrixDir, summary: &MatrixSummary) -> String {
     text + &format!(
         "in {} ({size}); see {}\n",
         dir.directory.display(),
-        dir.directory.join("index.html").display()
+        dir.directory.join(PAGE).display()
     )
 }
 
@@ -294,7 +299,7 @@ fn line(place: &str, done: &TestResult) -> String {
 mod tests {
     use super::*;
     use crate::cli::tests::pretty;
-    use crate::matrix_run::summary::tests::sample_matrix_run;
+    use crate::results::matrix::summary::tests::sample_matrix_run;
     use crate::text::documented_formats::assert_documented;
 
     #[test]
@@ -320,10 +325,6 @@ mod tests {
         );
         insta::assert_snapshot!("night-text", text.replace(&size, "SIZE"));
         let plan = serde_json::to_value(&dir.matrix).unwrap();
-        assert_documented("night.json", &plan);
         insta::assert_snapshot!("night-plan-json", pretty(&plan));
-        for done in dir.done.values() {
-            assert_documented("cells/N.json", &serde_json::to_value(done).unwrap());
-        }
     }
 }

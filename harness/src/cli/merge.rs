@@ -6,8 +6,8 @@ use partita_checker::Verdict;
 
 use super::Failure;
 use super::matrix::{conclude, in_new_directory};
-use crate::matrix_run::directory::MatrixDir;
-use crate::matrix_run::merge::merge;
+use crate::results::matrix::MatrixDir;
+use crate::results::matrix::merge::merge;
 
 /// Arguments of `merge`.
 #[derive(clap::Args)]

@@ -8,9 +8,9 @@ use partita_checker::Verdict;
 use partita_stored_run::RunFile;
 
 use super::measurements::Side;
-use crate::matrix_run::directory;
 use crate::plan::{DRAWN_INTERVAL_MS, ParseOptions, Plan};
 use crate::registry::target_and_fault_lookup;
+use crate::results::matrix;
 use crate::run::subprocess;
 use crate::verdict::failure::{Failure, usage};
 
@@ -49,7 +49,7 @@ enum Kind {
 fn kind(word: &str) -> Result<Kind, Failure> {
     match Path::new(word) {
         path if RunFile::Plan.of(path).is_file() => Ok(Kind::Run),
-        path if path.join(directory::FILE).is_file() => Ok(Kind::MatrixRun),
+        path if path.join(matrix::FILE).is_file() => Ok(Kind::MatrixRun),
         _ if target_and_fault_lookup::is_target(word) => Ok(Kind::Target),
         path if path.is_file() => Ok(Kind::Build),
         _ => Err(usage!(

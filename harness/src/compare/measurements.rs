@@ -9,8 +9,8 @@ use partita_history::History;
 use partita_stored_run::{RunFile, Summary};
 use serde::Deserialize;
 
-use crate::matrix_run::directory::MatrixDir;
 use crate::os::files;
+use crate::results::matrix::MatrixDir;
 use crate::run::subprocess;
 use crate::statistics::latency;
 

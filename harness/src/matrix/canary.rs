@@ -17,9 +17,9 @@ use serde::Deserialize;
 use toml::Spanned;
 
 use super::toml_line_numbers::Source;
-use crate::matrix_run::matrix_test::{Expected, Kind, MatrixTest};
 use crate::plan::{OnViolation, Plan, RunRequest};
 use crate::registry::name_lookup::unknown;
+use crate::results::test::{Expected, Kind, MatrixTest};
 
 /// A single run may miss a bug, because the effect of a fault depends on its timing.
 const RUNS: u64 = 4;

@@ -31,11 +31,11 @@ use toml::Spanned;
 
 use super::canary::{self, Canaries};
 use super::toml_line_numbers::{Parsers, Source};
-use crate::matrix_run::matrix_test::{Kind, MatrixTest};
-use crate::matrix_run::shard::Shard;
 use crate::plan::{Plan, RunRequest, fitting_workloads};
 use crate::registry::name_lookup::{self, unknown};
 use crate::registry::target_and_fault_lookup;
+use crate::results::shards::Shard;
+use crate::results::test::{Kind, MatrixTest};
 use crate::script;
 use crate::text::units;
 use crate::triage::known;

@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use crate::matrix_run::directory::{Earlier, MatrixDir, MatrixRun};
-use crate::triage::{end_night, known};
+use crate::results::matrix::{Earlier, MatrixDir, MatrixRun};
+use crate::triage::{carry_over, end_night, known};
 
 /// That matrix run is the latest of the same matrix beside `directory`. Shards must agree on their tests, so they take nothing over.
 pub(crate) fn take_over(mut matrix: MatrixRun, directory: &Path) -> MatrixRun {
@@ -17,7 +17,7 @@ pub(crate) fn take_over(mut matrix: MatrixRun, directory: &Path) -> MatrixRun {
     for mut listing in last.groups().into_values() {
         let suppressions = known::read(&listing.suppressions).unwrap_or_default();
         end_night(&mut listing.cases);
-        for mut case in listing.cases {
+        for case in carry_over(listing.cases, &suppressions) {
             let Some(old) = last.matrix.tests.get(case.last.saturating_sub(1) as usize) else {
                 continue;
             };
@@ -46,7 +46,6 @@ pub(crate) fn take_over(mut matrix: MatrixRun, directory: &Path) -> MatrixRun {
             if matrix.tests.iter().all(|it| it.tries != test.tries) {
                 matrix.tests.insert(0, test.clone());
             }
-            (case.known, case.plan) = (known::note(&suppressions, &case), String::new());
             matrix.earlier.push(Earlier { test, case });
         }
     }

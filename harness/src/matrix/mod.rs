@@ -1,4 +1,4 @@
-//! Runs a matrix of targets, workloads, faults and seeds. The results are stored as a [matrix run](crate::matrix_run).
+//! Runs a matrix of targets, workloads, faults and seeds. The results are stored as a [matrix run](crate::results::matrix).
 //!
 //! - [`config`]: the TOML file that lists what to run. [`toml_line_numbers`]: errors with its line numbers.
 //! - [`canary`]: runs with a deliberate bug that must be found.
@@ -22,14 +22,13 @@ use std::time::{Duration, SystemTime};
 use anyhow::Context;
 use humantime::format_rfc3339_seconds;
 
-use crate::matrix_run::directory::{FORMAT, MatrixDir, MatrixRun};
-use crate::matrix_run::matrix_test::{Kind, MatrixTest};
-use crate::matrix_run::shard::Shard;
 use crate::os::files;
 use crate::plan;
 use crate::registry::target_and_fault_lookup;
+use crate::results::matrix::{FORMAT, MatrixRun};
+use crate::results::shards::Shard;
+use crate::results::test::{Kind, MatrixTest};
 use crate::run::cluster::program_fingerprints;
-use crate::run::directory;
 use crate::text::units;
 pub(crate) use toml_line_numbers::Parsers;
 
@@ -123,14 +122,4 @@ fn missing(tests: &[MatrixTest]) -> Vec<(String, String)> {
         Some((target.name().to_owned(), why.to_string()))
     })
     .collect()
-}
-
-/// Resumes an interrupted matrix run, and removes the data of its runs that were killed.
-pub(crate) fn resume(matrix: &Path) -> anyhow::Result<MatrixDir> {
-    let dir = MatrixDir::resume(matrix)?;
-    for run in directory::killed(&dir.runs()) {
-        // What can't be removed only takes room.
-        let _ = directory::remove_data(&run);
-    }
-    Ok(dir)
 }

@@ -7,10 +7,10 @@ use anyhow::{Context, ensure};
 use toml::{Table, Value};
 
 use super::{BUILT_IN, MatrixOptions};
-use crate::matrix_run::directory::{MatrixDir, MatrixRun};
-use crate::matrix_run::merge::merge;
 use crate::os::files;
 use crate::remote::{Machines, Progress, SentFiles, Work};
+use crate::results::matrix::merge::merge;
+use crate::results::matrix::{MatrixDir, MatrixRun};
 
 /// The work of the matrix run whose tests are those of `whole`.
 pub(crate) fn work(machines: &Machines, options: &MatrixOptions, whole: &MatrixRun) -> anyhow::Result<Work> {
@@ -106,6 +106,9 @@ pub(crate) fn run(
     let merged = shards
         .and_then(|shards| merge(shards, fetched.placements, directory))
         .with_context(|| format!("the shards in `{}` were not merged", folder.display()))?;
-    files::remove(&folder).with_context(|| format!("`{}` can't be removed", folder.display()))?;
+    // A shard that was lost may have sent a failed run, but not the result that names it.
+    if merged.matrix.merged.missing().is_none() {
+        files::remove(&folder).with_context(|| format!("`{}` can't be removed", folder.display()))?;
+    }
     Ok(merged)
 }

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use partita_checker::Verdict;
 use serde::Deserialize;
 
-use crate::matrix_run::matrix_test::{Attempt, Kind, MatrixTest, TestResult};
 use crate::os::own_executable::command;
 use crate::plan::{Plan, RunRequest};
 use crate::reproduce::confirmation::failed_start;
 use crate::reproduce::shrink::triage::{Triage, at_sight};
+use crate::results::test::{Attempt, Kind, MatrixTest, TestResult};
 use crate::run::directory;
 use crate::run::subprocess::{self, Outcome};
 use crate::text::units;
@@ -293,7 +293,7 @@ mod tests {
     use std::cell::RefCell;
 
     use super::*;
-    use crate::matrix_run::matrix_test::tests::attempt;
+    use crate::results::test::tests::attempt;
 
     #[test]
     fn a_failure_is_reported_before_it_is_tried_again_and_outlives_a_retry_that_was_broken_off() {

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use partita_checker::Verdict;
 
 use super::run_test::{run_test, sorted, with_crashes_at_start};
-use crate::matrix_run::directory::MatrixDir;
-use crate::matrix_run::matrix_test::{Kind, TestResult};
 use crate::os::jobs::{self, Job};
 use crate::plan::RunRequest;
 use crate::reproduce::confirmation::failed_start;
+use crate::results::matrix::MatrixDir;
+use crate::results::test::{Kind, TestResult};
 
 /// Cores that a cluster and its controller need, so that clusters don't disturb each other's timing.
 const CORES_A_RUN: usize = 4;

@@ -3,7 +3,7 @@
 use partita_checker::Verdict;
 use partita_protocols::Defect;
 
-use crate::matrix_run::matrix_test::{Attempt, Expected, MatrixTest, TestResult};
+use crate::results::test::{Attempt, Expected, MatrixTest, TestResult};
 use crate::simulate::expected_findings::is_expected_in_simulation;
 
 impl Expected {
@@ -93,7 +93,7 @@ fn worst(attempts: &[Attempt]) -> (Verdict, String) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::matrix_run::matrix_test::tests::{attempt, test};
+    use crate::results::test::tests::{attempt, test};
 
     #[test]
     fn a_retry_never_hides_a_failure() {

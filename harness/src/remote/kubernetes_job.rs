@@ -15,8 +15,8 @@ use super::job_manifest::{CONTAINER, SHARD};
 use super::receive_results::receive;
 use super::send_results::{Request, has_begun};
 use super::{Fetched, Progress, Report, Work};
-use crate::matrix_run::directory::RESULT;
-use crate::matrix_run::shard::Placement;
+use crate::results::RESULT;
+use crate::results::shards::Placement;
 
 const POLL: Duration = Duration::from_secs(1);
 /// For so many polls the API server may be unreachable, the Job may wait for its first pod, or a shard may send nothing.

@@ -17,7 +17,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
 pub(crate) use self::sent_files::SentFiles;
-use crate::matrix_run::shard::{Placement, SHARDS_MAX, Shard};
+use crate::results::shards::{Placement, SHARDS_MAX, Shard};
 
 /// Where the shards run.
 #[derive(clap::Args)]

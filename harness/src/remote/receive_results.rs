@@ -12,8 +12,9 @@ use tar::{Archive, EntryType};
 
 use super::send_results::Request;
 use super::{Progress, Report, Work};
-use crate::matrix_run::directory::{FILE, RESULT};
 use crate::os::files;
+use crate::results::RESULT;
+use crate::results::matrix::FILE;
 
 /// How often to check whether the transfer has ended or is cancelled.
 const POLL: Duration = Duration::from_millis(100);

@@ -1,7 +1,7 @@
 //! The shard's side: sends its directory to the controller while it grows, as a tar file.
 //!
 //! Of a matrix run, `night.json` comes first, and then the runs and the result of each test as it ends. Of a hunt, `corpus.json` comes
-//! whenever it has changed, after the runs with violations that it names. `result.json` is last.
+//! whenever it has changed, after the failed runs that it names. `result.json` is last.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -17,8 +17,9 @@ use serde::{Deserialize, Serialize};
 use tar::{Builder, Header};
 
 use super::sent_files;
-use crate::matrix_run::directory::{FILE, MatrixDir, RESULT, test_path};
 use crate::os::{files, tar_archive};
+use crate::results::RESULT;
+use crate::results::matrix::{FILE, MatrixDir, test_path};
 use crate::run::subprocess;
 
 /// The file that says that a shard has been fetched.
@@ -179,7 +180,7 @@ type Item = (String, Vec<u8>, Vec<(PathBuf, bool)>);
 fn contents(directory: &Path) -> anyhow::Result<Vec<Item>> {
     if let Ok(corpus) = fs::read(directory.join(files::HUNT)) {
         let stored: serde_json::Value = serde_json::from_slice(&corpus)?;
-        let named = ["found", "cases"]
+        let named = ["found", "cases", "unexplained"]
             .into_iter()
             .filter_map(|it| stored[it].as_array())
             .flatten();

@@ -11,8 +11,8 @@ use super::receive_results::receive;
 use super::send_results::Request;
 use super::sent_files::WORK;
 use super::{Fetched, Progress, Report, Work};
-use crate::matrix_run::shard::Placement;
 use crate::os::{jobs, own_executable};
+use crate::results::shards::Placement;
 
 pub(super) fn run(
     work: &Work,

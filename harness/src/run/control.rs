@@ -27,7 +27,7 @@ use crate::triage::trigger::{Need, STOP, with_milder};
 use crate::verdict::{CheckKind, Doubt};
 
 /// The folder of a control that has failed, in that of its run or hunt.
-const FOLDER: &str = "control";
+pub(crate) const FOLDER: &str = "control";
 /// Enough for a few hundred items, which is more than a page has.
 const LOAD_MS: u64 = 1_500;
 const RATE: f64 = 300.0;
@@ -154,7 +154,7 @@ pub(crate) fn failures(
             it.fault
                 .is_none_or(|(name, _)| had.contains(&Need::Fault(name.into())))
         })
-        .filter_map(move |it| it.failure(plan, directory, is_cancelled))
+        .filter_map(move |it| it.failure(plan, &directory.join(FOLDER), is_cancelled))
         .filter(|failed| failed.checks.iter().any(|it| checks.contains(it)))
 }
 
@@ -163,24 +163,24 @@ impl Trial {
     pub(crate) fn failure(
         self,
         plan: &Plan,
-        directory: &Path,
+        folder: &Path,
         is_cancelled: &dyn Fn() -> bool,
     ) -> Option<Failed> {
-        match (applies(plan) && !is_cancelled()).then(|| self.run(plan, directory, is_cancelled))? {
+        match (applies(plan) && !is_cancelled()).then(|| self.run(plan, folder, is_cancelled))? {
             Ending::Failed(failed) => Some(failed),
             // A control only ever adds a doubt, so whatever keeps it from running leaves the verdict as it is.
             Ending::Passed(_) | Ending::ForgotTerm(_) | Ending::Open(_) => None,
         }
     }
 
-    pub(crate) fn run(self, plan: &Plan, directory: &Path, is_cancelled: &dyn Fn() -> bool) -> Ending {
-        let folder = directory.join(FOLDER);
-        let _ = files::remove(&folder);
+    /// The trial replaces all that `folder` holds.
+    pub(crate) fn run(self, plan: &Plan, folder: &Path, is_cancelled: &dyn Fn() -> bool) -> Ending {
+        let _ = files::remove(folder);
         let ending = self
-            .attempt(plan, &folder, is_cancelled)
+            .attempt(plan, folder, is_cancelled)
             .unwrap_or_else(|it| Ending::Open(format!("{it:#}")));
         if matches!(ending, Ending::Passed(_)) || is_cancelled() {
-            let _ = files::remove(&folder);
+            let _ = files::remove(folder);
         }
         ending
     }

@@ -13,9 +13,9 @@ use partita_stored_run::{FaultCount, Outcomes, Rate, RunFile};
 use serde::Deserialize;
 
 use super::url::encode;
-use crate::matrix_run::directory;
 use crate::os::files;
 use crate::os::safe_open::{entries, open_directory, open_file};
+use crate::results::matrix;
 use crate::statistics;
 use crate::text::html_builder::{Html, html, mark};
 use crate::triage::Case;
@@ -129,7 +129,7 @@ impl RunIndex {
     }
 
     /// The matrix runs, the newest last.
-    pub(super) fn matrix_runs(&self) -> Vec<(String, directory::MatrixDir)> {
+    pub(super) fn matrix_runs(&self) -> Vec<(String, matrix::MatrixDir)> {
         let read = |name: String| Some((name.clone(), self.matrix(&name)?));
         let mut matrix_runs: Vec<_> = directories(&self.root, "").into_iter().filter_map(read).collect();
         matrix_runs.sort_by(|(_, a), (_, b)| a.matrix.started.cmp(&b.matrix.started));
@@ -156,10 +156,10 @@ impl RunIndex {
     }
 
     /// The matrix run in this directory, if there is one.
-    fn matrix(&self, name: &str) -> Option<directory::MatrixDir> {
+    fn matrix(&self, name: &str) -> Option<matrix::MatrixDir> {
         let directory = open_directory(&self.root, name)?;
         let read = |file: &str| io::read_to_string(open_file(&directory, file)?);
-        directory::MatrixDir::read_with(Path::new(name), &read).ok()
+        matrix::MatrixDir::read_with(Path::new(name), &read).ok()
     }
 
     /// The median and the 99th percentile of a run's latency, in milliseconds, if it has a history.
@@ -231,7 +231,7 @@ pub(super) fn is_in_store(root: &File, path: &str) -> bool {
 
 /// Whether a path is the directory of a matrix run or a hunt, which keep their runs in `runs`.
 pub(super) fn has_runs(root: &File, path: &str) -> bool {
-    has(root, path, directory::FILE) || has(root, path, files::HUNT)
+    has(root, path, matrix::FILE) || has(root, path, files::HUNT)
 }
 
 fn has(root: &File, path: &str, name: &str) -> bool {

@@ -184,7 +184,7 @@ mod tests {
 
     use super::super::find_runs::tests::verdict;
     use super::*;
-    use crate::matrix_run::summary::tests::sample_matrix_run;
+    use crate::results::matrix::summary::tests::sample_matrix_run;
     use crate::text::html_builder::tests::unstyled;
 
     #[test]

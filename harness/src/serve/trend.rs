@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use super::url::encode;
-use crate::matrix_run::directory::MatrixDir;
-use crate::matrix_run::summary::MatrixSummary;
+use crate::results::matrix::MatrixDir;
+use crate::results::matrix::summary::MatrixSummary;
 use crate::text::html_builder::Column::{Labeled, Long, Name, Short};
 use crate::text::html_builder::{Html, cells, html, mark, table};
 
@@ -115,7 +115,7 @@ fn sparkline(name: &str, points: &[(usize, f64)], matrix_runs: usize) -> Html {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::matrix_run::summary::tests::sample_matrix_run;
+    use crate::results::matrix::summary::tests::sample_matrix_run;
 
     #[test]
     fn matrix_runs_are_rows_and_targets_are_lines() {

@@ -1,4 +1,4 @@
-//! Builds the pages of `serve`, `matrix` and `calibrate`. Every value is escaped unless it is [`Html`] already, so text
+//! Builds the pages of `serve`, `hunt`, `matrix` and `calibrate`. Every value is escaped unless it is [`Html`] already, so text
 //! from a run can't become markup by oversight.
 
 use std::fmt::Display;
@@ -128,16 +128,6 @@ impl Frame<'_> {
         );
         document(title, &main)
     }
-}
-
-/// The top of the page of a matrix run.
-pub(crate) fn banner(verdict: Verdict, reason: &str) -> Html {
-    html!(
-        "<div class=\"head plain {}\"><h1>{}</h1>\n<p class=\"reason\">{}</div>\n",
-        verdict.to_string().replace(' ', "-"),
-        mark(verdict),
-        reason
-    )
 }
 
 /// Charts side by side, each with its title and its counts. Those that are zero share a line.

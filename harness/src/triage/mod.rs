@@ -46,7 +46,7 @@ pub(crate) struct Case {
     /// If earlier versions gave it another signature: the message of that, by which their suppressions go.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) former_message: String,
-    /// These two follow from the signature. Earlier versions stored only them.
+    /// Both follow from the signature, and are stored for the readers of `--json`.
     pub(crate) symptom: String,
     pub(crate) is_telling: bool,
     /// The names under which it has shown, that of the example first.
@@ -274,4 +274,19 @@ pub(crate) fn end_night(cases: &mut Vec<Case>) {
         it.followed.iter_mut().for_each(|it| it.recent = 0);
         it.absent_for < REMEMBERED_NIGHTS || may_learn_more
     });
+}
+
+/// Applies today's suppressions to the cases of earlier nights.
+pub(crate) fn suppress(cases: &mut [Case], suppressions: &[Suppression]) {
+    for case in cases {
+        case.known = known::note(suppressions, case);
+        suppress(&mut case.followed, suppressions);
+    }
+}
+
+/// The cases of earlier nights, for a night in another directory, which lacks their runs.
+pub(crate) fn carry_over(mut cases: Vec<Case>, suppressions: &[Suppression]) -> Vec<Case> {
+    suppress(&mut cases, suppressions);
+    cases.iter_mut().for_each(|it| it.plan.clear());
+    cases
 }

@@ -29,6 +29,7 @@ const STORY_MAX: usize = 400;
 const HIDES: &str = "A suppression also hides every other bug that fits the fields that it gives.";
 
 /// The cases of one target in a hunt or a night.
+#[derive(Clone)]
 pub(crate) struct Listing<'a> {
     pub(crate) cases: Vec<Case>,
     /// That of the hunt or the night.

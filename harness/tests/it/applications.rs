@@ -7,7 +7,6 @@ use std::process::{Command, Output};
 use serde_json::Value;
 
 use crate::folder::Folder;
-use crate::formats::assert_documented;
 use crate::longer_runs::LongerRuns;
 use crate::support::{has_netns, has_python, json, partita, printed, root, skip_without, turn};
 
@@ -96,7 +95,6 @@ fn a_hunt_tells_an_unused_link_from_one_with_brief_connections() {
     assert_plain(&said);
     let corpus = fs::read_to_string(home.path().join("hunt/corpus.json")).unwrap();
     let corpus: Value = serde_json::from_str(&corpus).unwrap();
-    assert_documented("corpus.json", &corpus);
     let links = &corpus["effort"]["links"];
     assert_eq!(links["queue>bank"]["hits"], 0, "{links} {said}");
     assert!(links["queue>api-1+api-2"]["hits"].as_u64() > Some(0), "{links}");

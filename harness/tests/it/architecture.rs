@@ -383,7 +383,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "judge",
             "plan check simulate",
             "run",
-            "reproduce matrix matrix_run remote compare serve",
+            "reproduce matrix results remote compare serve",
             "search maelstrom",
             "cli",
             "cargo_test_api",

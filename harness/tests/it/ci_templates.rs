@@ -89,7 +89,7 @@ fn a_night_fails_for_a_new_bug_or_an_error_and_goes_on_from_its_cache() {
     );
 
     fs::write(&server, correct).unwrap();
-    let (_, mended) = night_with("## Hunt: valid");
+    let (_, mended) = night_with("## ✅ Partita: valid");
     assert!(mended.contains("| 1 | not seen |"), "{mended}");
 
     fs::write(&server, &buggy).unwrap();

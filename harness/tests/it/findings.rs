@@ -174,7 +174,6 @@ fn a_finding_outlasts_other_options_and_another_checkout_until_it_is_probably_fi
     assert!(copy.unwrap().success());
     fs::remove_file(second.join("mykv/bug")).unwrap();
     let state: Value = serde_json::from_slice(&fs::read(second.join("hunt/corpus.json")).unwrap()).unwrap();
-    assert_documented("corpus.json", &state);
     let plan = format!(
         "run --plan hunt/{}/case-1.toml",
         state["cases"][0]["run"].as_str().unwrap()

@@ -97,8 +97,6 @@ fn a_mark_lets_its_bug_pass_and_not_another_with_the_same_anomaly() {
         "{page}"
     );
     crate::pages::browse(&home.join("hunt/index.html"));
-    let corpus = fs::read_to_string(home.join("hunt/corpus.json")).unwrap();
-    assert_documented("corpus.json", &serde_json::from_str(&corpus).unwrap());
 }
 
 #[test]

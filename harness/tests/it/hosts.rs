@@ -254,7 +254,6 @@ fn shards_get_the_definition_and_a_dead_host_is_shown_with_its_cause() {
     let told = on_hosts("matrix project/night.toml --seed 7 --dir night");
     let read = |name: &str| fs::read_to_string(home.join("night").join(name)).unwrap();
     assert_documented("result.json", &told);
-    assert_documented("night.json", &serde_json::from_str(&read("night.json")).unwrap());
     for text in [told.to_string(), read("index.html")] {
         assert!(text.contains(&format!("shard 3 on nowhere ({cause})")), "{text}");
         assert!(
@@ -291,6 +290,12 @@ fn shards_get_the_definition_and_a_dead_host_is_shown_with_its_cause() {
     assert!(
         warning.contains("Python 1.5 in shard 2 on old; Python 3."),
         "{told}"
+    );
+    let page = home.join(told["directory"].as_str().unwrap()).join("index.html");
+    let page = fs::read_to_string(page).unwrap();
+    assert!(
+        page.contains(warning) && page.contains(&format!("shard 3 on nowhere ({cause})")),
+        "{page}"
     );
 }
 

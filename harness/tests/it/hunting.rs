@@ -116,19 +116,9 @@ fn a_hunt_resumes_only_with_its_own_target() {
     ];
     let first = hunt(home.path(), &options);
     assert!(matches!(first.status.code(), Some(0 | 3)), "{}", printed(&first));
-    let corpus = home.path().join("hunt/corpus.json");
-    // A hunt that was begun when hunts kept to one workload goes on, too.
-    let mut older: serde_json::Value =
-        serde_json::from_str(&std::fs::read_to_string(&corpus).unwrap()).unwrap();
-    let varied = older["varied"].as_array_mut().unwrap();
-    varied.retain(|name| name != "workload");
-    assert_eq!(varied.len(), 3);
-    std::fs::write(&corpus, older.to_string()).unwrap();
     let (first, again) = (json(&first), json(&hunt(home.path(), &options)));
     assert_documented("partita hunt --json", &first);
     assert_eq!([&first["episodes"], &again["episodes"]], [1, 2]);
-    let corpus = std::fs::read_to_string(corpus).unwrap();
-    assert_documented("corpus.json", &serde_json::from_str(&corpus).unwrap());
     // Two runs begin before the time is over.
     let resumed = partita(&["hunt", "--json", "--time-budget", "1s", "--jobs", "2", "--resume"])
         .arg(home.path().join("hunt"))

@@ -66,6 +66,7 @@ mod nightly;
 mod online_checker;
 mod other_servers;
 mod outputs;
+mod own_files;
 mod padding_and_assertions;
 mod pages;
 mod panics;

@@ -11,12 +11,13 @@ use serde_json::json;
 
 use super::super::terminal::painted;
 use super::super::{Failure, last_run, print, print_json, print_painted, say};
-use super::Arguments;
-use crate::matrix_run::directory::RESULT;
+use super::{Arguments, publish};
 use crate::os::files;
 use crate::os::own_executable::{command, quoted_path};
 use crate::plan::Plan;
 use crate::remote::Progress;
+use crate::results::nights::Night;
+use crate::results::{Overview, PAGE, RESULT, Row};
 use crate::search::hunt::saved_state::Corpus;
 use crate::search::hunt::summary::minutes;
 use crate::search::hunt::{replays, shards};
@@ -50,6 +51,7 @@ pub(super) fn main(
     if job.is_some() && corpus.command.iter().any(|word| word.starts_with('/')) {
         say("no file is sent: the image needs the definition and the programs under the same paths");
     }
+    let night = Night::begin(plan.folder_of_definition());
     let shown = Mutex::new(BTreeMap::new());
     let report = |progress: Progress<'_>| match progress {
         Progress::Note(note) => say(&note),
@@ -81,28 +83,52 @@ pub(super) fn main(
         .map(|(shard, start)| shards::outcome(*shard, start));
     let outcomes = outcomes.collect::<anyhow::Result<Vec<_>>>()?;
     shards::unite(home, &mut corpus, fetched.starts.iter().map(|(_, start)| start))?;
-    let plans = corpus
-        .cases
-        .iter()
-        .filter_map(|it| Some((it, replays::of_today(it, plan)?)));
-    replays::store(home, plans)?;
+    replays::store(home, &corpus.cases, |at| {
+        replays::of_today(&corpus.cases[at], plan)
+    })?;
     let crash_points = corpus.crash_point_coverage();
     let groups = Listing {
         cases: corpus.cases,
         directory: home,
         suppressions: known::file(plan.target_as_named()),
     };
-    let (verdict, reason) = shards::judge(&outcomes, work.shards, &fetched.placements);
-    let warning = shards::version_warning(&outcomes, &fetched.placements);
-    warning
-        .iter()
-        .for_each(|warning| say(&format!("warning: {warning}")));
+    let target = plan.target.name();
+    let merged = shards::merge(&outcomes, target, work.shards, fetched.placements);
+    let (verdict, reason) = shards::judge(&outcomes, work.shards, &merged);
+    let warnings = Vec::from_iter(merged.version_warnings());
+    warnings.iter().for_each(|it| say(&format!("warning: {it}")));
+    let tests = Vec::from_iter(outcomes.iter().map(|it| it.as_test(home, &merged)));
+    let rows = tests.iter().zip(&outcomes).map(|(test, outcome)| Row {
+        name: &test.name,
+        target,
+        is_canary: false,
+        result: outcome.counts().then_some(test),
+    });
+    publish(&Overview {
+        command: "hunt",
+        directory: home.into(),
+        verdict,
+        reason: reason.clone(),
+        started: &night.started,
+        seconds: tests.iter().map(|it| it.seconds).sum(),
+        subject: night.line(),
+        work: format!("Variations of: {}", command(&corpus.command)),
+        warnings: warnings
+            .iter()
+            .cloned()
+            .chain(known::blind_spots(&corpus.known))
+            .collect(),
+        findings: vec![(target, groups.clone())],
+        tests: rows.collect(),
+        details: crash_points.text(),
+        ..Overview::default()
+    });
     let run = outcomes.iter().find_map(|outcome| outcome.run_dir.as_ref());
     run.inspect(|run| last_run::remember(run));
     if arguments.json {
         print_json(&json_result(
             verdict,
-            json!({"reason": reason, "directory": directory, "shards": outcomes, "crash_points": crash_points, "placements": fetched.placements, "warnings": warning.as_slice(), "groups": groups.json()}),
+            json!({"reason": reason, "directory": directory, "shards": outcomes, "crash_points": crash_points, "placements": merged.placements, "warnings": warnings, "groups": groups.json()}),
         ));
         return Ok(verdict);
     }
@@ -115,6 +141,10 @@ pub(super) fn main(
             quoted_path(&RunFile::Report.of(run))
         ));
     }
-    print(&groups.text());
+    print(&format!(
+        "  page: {}\n{}",
+        quoted_path(&home.join(PAGE)),
+        groups.text()
+    ));
     Ok(verdict)
 }

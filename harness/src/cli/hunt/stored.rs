@@ -8,7 +8,7 @@ use anyhow::{Context, bail};
 use super::super::{run_options, say};
 use crate::os::own_executable::command;
 use crate::plan::Plan;
-use crate::search::hunt::directory::{HuntDir, SET_ASIDE};
+use crate::search::hunt::directory::HuntDir;
 use crate::search::hunt::{self, Hunt};
 use crate::triage::known;
 
@@ -36,34 +36,19 @@ pub(super) fn resume_or_begin(
     if !HuntDir::exists(directory) {
         return Hunt::begin(directory, plan, varied);
     }
-    let has_only_state = HuntDir::has_only_state(directory);
-    let (mut hunt, reset) = match open(directory, &plan) {
-        Ok(mut dir) => {
-            let words = moved(&dir.corpus.command, &plan.shortest_request().words());
-            let stored = run_options::parse_command(&words).and_then(Plan::new).ok();
-            if let Some(stored) =
-                stored.filter(|it| dir.has_options(it, &plan, varied.clone(), is_seed_given))
-            {
-                dir.corpus.command = words;
-                return Hunt::new(dir, stored);
-            }
-            let reset = format!(
-                "The options have changed from `{}`. Findings and earlier nights are kept, and the counts and the coverage begin anew.",
-                command(&words)
-            );
-            dir.begin_again(hunt::initial_state(&plan, varied)?)?;
-            (Hunt::new(dir, plan)?, reset)
-        }
-        // Otherwise a nightly job would fail until somebody cleared its cache.
-        Err(error) if has_only_state => {
-            HuntDir::set_state_aside(directory)?;
-            let reset = format!(
-                "The stored hunt becomes {SET_ASIDE}, and a new one begins without its findings: {error:#}."
-            );
-            (Hunt::begin(directory, plan, varied)?, reset)
-        }
-        Err(error) => return Err(error),
-    };
+    let mut dir = open(directory, &plan)?;
+    let words = moved(&dir.corpus.command, &plan.shortest_request().words());
+    let stored = run_options::parse_command(&words).and_then(Plan::new).ok();
+    if let Some(stored) = stored.filter(|it| dir.has_options(it, &plan, &varied, is_seed_given)) {
+        dir.corpus.command = words;
+        return Hunt::new(dir, stored);
+    }
+    let reset = format!(
+        "The options have changed from `{}`. Findings and earlier nights are kept, and the counts and the coverage begin anew.",
+        command(&words)
+    );
+    dir.begin_again(hunt::initial_state(&plan, varied)?)?;
+    let mut hunt = Hunt::new(dir, plan)?;
     say(&partita_history::printable(&reset));
     hunt.session.night.reset = Some(reset);
     Ok(hunt)

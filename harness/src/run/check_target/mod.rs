@@ -129,9 +129,11 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
         for (number, trial) in (1..).zip(control::trials(&plan)) {
             let directory = folder.join(format!("trial-{number}"));
             let attempt = |plan: Option<&Plan>| {
-                trial.run(plan.unwrap_or(run.plan), &directory, &|| {
-                    run.progress.is_interrupted()
-                })
+                trial.run(
+                    plan.unwrap_or(run.plan),
+                    &directory.join(control::FOLDER),
+                    &|| run.progress.is_interrupted(),
+                )
             };
             let mut ending = attempt(eventual.as_ref().filter(|_| lag.is_some()));
             if let Ending::Failed(failed) = &ending

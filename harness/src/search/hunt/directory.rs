@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! corpus.json       the state of the hunt, written after each run
-//! runs/             the directories of runs that showed something new
+//! runs/             the runs that failed or could not be judged, and the latest that showed something new
 //! plans/            the plans of earlier findings whose runs are gone
 //! small-plan.toml   after a violation: the smallest plan that still fails
 //! index.html        the result, with the groups of violations
@@ -11,33 +11,35 @@
 //! ```
 //!
 //! A CI job carries only `corpus.json` from night to night. That stays small, and has the plans of earlier findings.
+//!
+//! The directory may hold the user's files too. So a hunt removes only runs that it has made and recorded: those without a failure,
+//! and those that only repeat a suppressed finding.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
+use partita_checker::Verdict;
+use partita_stored_run::RunFile;
+use serde::Deserialize;
 
 use super::saved_state::Corpus;
 use crate::os::files;
+use crate::results::outputs;
 
 /// The file with the state of the hunt.
 const FILE: &str = files::HUNT;
-/// A state that could not be continued as it was.
-pub(crate) const SET_ASIDE: &str = "corpus.json.old";
-const RUNS: &str = "runs";
-pub(crate) const PAGE: &str = "index.html";
-pub(crate) const MARKDOWN: &str = "summary.md";
-pub(crate) const JUNIT: &str = "junit.xml";
+/// The state before the options last changed.
+const SET_ASIDE: &str = "corpus.json.old";
 
 /// A hunt in its directory.
 pub(crate) struct HuntDir {
     pub(crate) path: PathBuf,
     pub(crate) corpus: Corpus,
-    /// The run directories of finished runs. Each is removed once the corpus does not name it.
-    pub(crate) ended: BTreeSet<String>,
-    /// Whether it was resumed from [its state alone](HuntDir::has_only_state). The program and the machine may then be others.
+    /// The names of the runs that are removed once the corpus does not name them. No other is ever removed.
+    expendable: BTreeSet<String>,
+    /// Whether it was resumed from its state alone. The program and the machine may then be others.
     pub(crate) is_carried_over: bool,
     /// Locks the directory while the hunt runs.
     _lock: File,
@@ -49,24 +51,17 @@ impl HuntDir {
         directory.join(FILE).is_file()
     }
 
-    /// Whether nothing but the state is there, so that no evidence is lost with it.
-    pub(crate) fn has_only_state(directory: &Path) -> bool {
-        HuntDir::exists(directory) && fs::read_dir(directory).is_ok_and(|entries| entries.count() == 1)
-    }
-
-    /// Makes room for a new hunt in such a directory, after an attempt to resume it.
-    pub(crate) fn set_state_aside(directory: &Path) -> anyhow::Result<()> {
-        let _lock = lock(directory)?;
-        let _ = fs::remove_dir(directory.join(RUNS));
-        fs::rename(directory.join(FILE), directory.join(SET_ASIDE))
-            .with_context(|| format!("`{}`", directory.display()))
-    }
-
     /// Goes on with the state of a hunt that has not begun, but keeps what the old one has found.
     ///
     /// # Errors
     /// When the old state can't be set aside.
     pub(crate) fn begin_again(&mut self, new: Corpus) -> anyhow::Result<()> {
+        let aside = self.path.join(SET_ASIDE);
+        ensure!(
+            !aside.exists() || Corpus::read(&aside).is_ok(),
+            "`{}` is not replaced, since it is not the state of a hunt: move it away",
+            aside.display()
+        );
         files::write(&self.path, SET_ASIDE, &serde_json::to_string(&self.corpus)?)?;
         let mut old = std::mem::take(&mut self.corpus);
         // Runs are numbered anew.
@@ -80,7 +75,7 @@ impl HuntDir {
             ..new
         };
         self.is_carried_over = false;
-        self.save_and_clean()
+        self.save()
     }
 
     /// Makes the directory of a new hunt.
@@ -90,54 +85,56 @@ impl HuntDir {
     pub(crate) fn create(directory: &Path, corpus: Corpus) -> anyhow::Result<HuntDir> {
         let cannot = || format!("can't create the hunt's directory, `{}`", directory.display());
         fs::create_dir_all(directory).with_context(cannot)?;
-        let mut entries = fs::read_dir(directory).with_context(cannot)?;
-        if !entries.all(|entry| entry.is_ok_and(|it| it.file_name() == SET_ASIDE)) {
-            bail!(
-                "`{}` is not empty and holds no hunt: name another directory",
-                directory.display()
-            );
-        }
+        ensure!(
+            fs::read_dir(directory).with_context(cannot)?.next().is_none(),
+            "`{}` is not empty and holds no hunt: name another directory",
+            directory.display()
+        );
         let mut dir = HuntDir {
             _lock: lock(directory)?,
             path: directory.canonicalize().with_context(cannot)?,
             corpus,
             is_carried_over: false,
-            ended: BTreeSet::new(),
+            expendable: BTreeSet::new(),
         };
-        fs::create_dir(dir.runs()).with_context(cannot)?;
         dir.save()?;
         Ok(dir)
     }
 
-    /// Opens the directory of an existing hunt.
+    /// Opens the directory of an existing hunt. Nothing in it changes until it is saved.
     ///
     /// # Errors
-    /// When there is none, it is still running, or its state can't be read.
+    /// When there is none, it is still running, its state can't be read, or its result would replace a file of another kind.
     pub(crate) fn resume(directory: &Path) -> anyhow::Result<HuntDir> {
-        if !HuntDir::exists(directory) {
-            bail!(
-                "`{}` is not the directory of a hunt: it has no {FILE}",
-                directory.display()
-            );
-        }
-        let lock = lock(directory)?;
-        let path = directory.join(FILE);
-        let about = || format!("`{}`", path.display());
-        let text = fs::read_to_string(&path).with_context(about)?;
+        ensure!(
+            HuntDir::exists(directory),
+            "`{}` is not the directory of a hunt: it has no {FILE}",
+            directory.display()
+        );
+        let about = || format!("`{}`", directory.display());
         let mut dir = HuntDir {
+            _lock: lock(directory)?,
             path: directory.canonicalize().with_context(about)?,
-            corpus: Corpus::parse(&text).with_context(about)?,
-            ended: BTreeSet::new(),
-            is_carried_over: HuntDir::has_only_state(directory),
-            _lock: lock,
+            corpus: Corpus::read(&directory.join(FILE)).with_context(|| {
+                format!(
+                    "can't go on in {}; name another directory, or move its {FILE} away",
+                    about()
+                )
+            })?,
+            expendable: BTreeSet::new(),
+            is_carried_over: fs::read_dir(directory).with_context(about)?.count() == 1,
         };
+        outputs::check(directory)?;
         dir.forget_missing_runs();
         if dir.is_carried_over {
             dir.corpus.capacity = Default::default();
         }
-        fs::create_dir_all(dir.runs()).with_context(about)?;
-        // A killed hunt leaves runs behind.
-        dir.save_and_clean()?;
+        let (runs, kept) = (dir.runs(), dir.corpus.kept.iter().filter_map(|it| it.run.clone()));
+        // The names come from a file, and may lead elsewhere.
+        let is_plain = |name: &str| Path::new(name).file_name() == Some(name.as_ref());
+        dir.expendable = kept
+            .filter(|it| is_plain(it) && has_no_failure(&runs.join(it)))
+            .collect();
         Ok(dir)
     }
 
@@ -163,50 +160,52 @@ impl HuntDir {
 
     /// Where run directories are made.
     pub(crate) fn runs(&self) -> PathBuf {
-        self.path.join(RUNS)
+        self.path.join("runs")
     }
 
-    /// Writes the corpus, and removes the finished runs that it does not name.
+    /// A path in the directory that holds nothing yet: this name, or else the name with a number.
+    pub(crate) fn unused(&self, name: &str) -> PathBuf {
+        let (mut path, mut number) = (self.path.join(name), 1);
+        while path.symlink_metadata().is_ok() {
+            number += 1;
+            path = self.path.join(format!("{name}-{number}"));
+        }
+        path
+    }
+
+    /// Lets a run that this hunt has just made go, once the corpus does not name it.
+    pub(super) fn release(&mut self, run: &Path) {
+        self.expendable
+            .extend(run.file_name().and_then(|it| Some(it.to_str()?.to_owned())));
+    }
+
+    /// Writes the corpus, and removes the expendable runs that it does not name.
     ///
     /// # Errors
-    /// When something can't be written or removed.
+    /// When something can't be written.
     pub(crate) fn save(&mut self) -> anyhow::Result<()> {
-        let text = serde_json::to_string(&self.corpus)?;
-        files::write(&self.path, FILE, &text)?;
-        self.remove_ended()
-            .with_context(|| format!("can't remove old runs in `{}`", self.runs().display()))
-    }
-
-    /// Like [`HuntDir::save`], for all runs in the directory. None may still be running.
-    ///
-    /// # Errors
-    /// When something can't be written or removed.
-    pub(crate) fn save_and_clean(&mut self) -> anyhow::Result<()> {
         let runs = self.runs();
-        let about = || format!("`{}`", runs.display());
-        for entry in fs::read_dir(&runs).with_context(about)? {
-            let entry = entry.with_context(about)?;
-            if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-                self.ended.extend(entry.file_name().into_string());
+        fs::create_dir_all(&runs).with_context(|| format!("can't create `{}`", runs.display()))?;
+        files::write(&self.path, FILE, &serde_json::to_string(&self.corpus)?)?;
+        let (kept, latest) = (BTreeSet::from_iter(self.corpus.runs()), runs.join("latest"));
+        for run in self.expendable.extract_if(.., |run| !kept.contains(run.as_str())) {
+            // A leftover only wastes space, which is no reason to end a hunt.
+            let _ = files::remove(&runs.join(&run));
+            if latest.read_link().is_ok_and(|it| it == Path::new(&run)) {
+                let _ = fs::remove_file(&latest);
             }
         }
-        self.save()
+        Ok(())
     }
+}
 
-    fn remove_ended(&mut self) -> io::Result<()> {
-        let runs = self.runs();
-        let kept: BTreeSet<&str> = self.corpus.runs().collect();
-        for run in self.ended.extract_if(.., |run| !kept.contains(run.as_str())) {
-            // A leftover only wastes space, which is no reason to end a hunt.
-            let _ = files::remove(&runs.join(run));
-        }
-        // It may have pointed to one of these.
-        let latest = runs.join("latest");
-        match latest.exists() {
-            false if latest.is_symlink() => fs::remove_file(latest),
-            _ => Ok(()),
-        }
+/// Whether a stored run has passed, or has only done too little.
+fn has_no_failure(run: &Path) -> bool {
+    #[derive(Deserialize)]
+    struct Judged {
+        verdict: Verdict,
     }
+    files::read_json(&RunFile::Verdict.of(run)).is_ok_and(|it: Judged| it.verdict < Verdict::Unknown)
 }
 
 fn lock(directory: &Path) -> anyhow::Result<File> {
@@ -215,4 +214,46 @@ fn lock(directory: &Path) -> anyhow::Result<File> {
         bail!("the hunt in `{}` is still running", directory.display());
     }
     Ok(lock)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::search::hunt::saved_state::tests::{corpus, result, schedule};
+
+    #[test]
+    fn only_recorded_runs_without_a_failure_are_removed() {
+        let home = tempfile::tempdir().unwrap();
+        let mut dir = HuntDir::create(home.path(), corpus()).unwrap();
+        let runs = [
+            ("passed", "valid"),
+            ("unjudged", "unknown"),
+            ("../outside", "valid"),
+            ("foreign", "valid"),
+        ];
+        for (name, verdict) in runs {
+            let run = dir.runs().join(name);
+            fs::create_dir(&run).unwrap();
+            fs::write(
+                RunFile::Verdict.of(&run),
+                format!(r#"{{"verdict": "{verdict}"}}"#),
+            )
+            .unwrap();
+            if name != "foreign" {
+                dir.corpus.record(schedule(&[]), name, result(&[name], 0..0));
+            }
+        }
+        dir.save().unwrap();
+        let folder = dir.runs();
+        drop(dir);
+        // With other options, the hunt needs none of them.
+        HuntDir::resume(home.path())
+            .unwrap()
+            .begin_again(corpus())
+            .unwrap();
+        assert_eq!(
+            runs.map(|it| folder.join(it.0).exists()),
+            [false, true, true, true]
+        );
+    }
 }

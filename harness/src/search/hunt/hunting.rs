@@ -20,10 +20,10 @@ use super::room::Room;
 use super::saved_state::{Corpus, Schedule, StoredViolation};
 use super::steering::{Steering, with_aimed_crashes};
 use crate::judge::circumstances::Circumstances;
-use crate::matrix_run::merge::target_version;
 use crate::os::files;
 use crate::plan::Plan;
 use crate::reproduce::confirmation::{Confirmation, InHunt, failed_start};
+use crate::results::shards::target_version;
 use crate::run::directory;
 use crate::run::subprocess::Outcome;
 use crate::search::driver::{Driver, Search, Turn};
@@ -213,7 +213,7 @@ impl Runs<'_> {
         .run(&mut hunting, run, &mut |_| {});
         hunting.leave_unshrunk();
         let Hunting { hunt, found, .. } = hunting;
-        let saved = hunt.dir.save_and_clean();
+        let saved = hunt.dir.save();
         hunt.session.error = match driven.and_then(|(_, error)| saved.map(|()| error)) {
             Ok(error) => error,
             Err(error) if hunt.dir.corpus.cases.iter().any(Case::fails) => Some(format!("{error:#}")),
@@ -277,7 +277,9 @@ impl Search for Hunting<'_> {
                 self.hunt.session.outages.add(&result.outages);
                 let dir = &mut self.hunt.dir;
                 dir.corpus.warnings.add(&result.warnings);
-                dir.ended.insert(run.clone());
+                if outcome.verdict < Verdict::Unknown {
+                    dir.release(&outcome.run_dir);
+                }
                 dir.corpus.target_version = target_version(&outcome.run_dir);
                 match (outcome.verdict, ran.unconfirmed) {
                     (_, Some(reason)) => {
@@ -295,7 +297,14 @@ impl Search for Hunting<'_> {
                 match refusal.filter(|_| planned.schedule.value_size.is_some()) {
                     Some(refusal) => self.keep_values_small(&refusal),
                     // A run that is cancelled while it starts has no result, but is not broken.
-                    None if ran.is_outdated => self.cut_short(),
+                    None if ran.is_outdated => {
+                        let is_empty =
+                            |it: &Path| !failed_start::is_crash(it) && !failed_start::has_started(it);
+                        if let Some(run) = run.filter(|it| is_empty(it)) {
+                            self.hunt.dir.release(run);
+                        }
+                        self.cut_short()
+                    }
                     None => self.failed(planned, broken)?,
                 }
             }

@@ -7,7 +7,7 @@
 //! - [`one_run`]: makes one. [`hunting`]: plans and records them.
 //! - [`budget`]: how long it all may take. [`room`]: how many runs are under way at a time.
 //! - [`reproduce`]: repeats and shrinks the violation that has ended a hunt. [`steering`]: gets past those that have not.
-//!   [`replays`]: those of earlier [`nights`].
+//!   [`replays`]: those of earlier nights.
 //! - [`coverage`]: what the system did. This is only reported: steering by it found bugs no sooner. [`reached`]: its elections,
 //!   snapshots, changes of members and restarts. [`warnings`]: its leaks and outages.
 //! - [`saved_state`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
@@ -20,7 +20,6 @@ pub(crate) mod coverage;
 pub(crate) mod crash_point_coverage;
 pub(crate) mod directory;
 pub(crate) mod hunting;
-pub(crate) mod nights;
 pub(crate) mod offered;
 mod one_run;
 pub(crate) mod options;
@@ -51,16 +50,16 @@ use rand::RngExt;
 pub(crate) use self::choices::VARIED;
 use self::choices::search_space;
 use self::directory::HuntDir;
-use self::nights::{NIGHTS_MAX, Night};
 use self::saved_state::{Corpus, GapCount, Schedule};
 use self::summary::Work;
 use crate::plan::{DrawnByTestCases, OnViolation, Plan, RunRequest, node_names, variables};
+use crate::results::nights::{NIGHTS_MAX, Night};
 use crate::search::tally::Tally;
 use crate::text::units::stamp;
-use crate::triage::end_night;
-use crate::triage::known::{self, Suppression};
+use crate::triage::known::Suppression;
 use crate::triage::signature::HISTORY;
 use crate::triage::trigger::Need;
+use crate::triage::{end_night, suppress};
 use crate::verdict::CheckKind;
 use crate::verdict::failure::Failure;
 
@@ -184,7 +183,7 @@ impl HuntDir {
         &self,
         stored: &Plan,
         plan: &Plan,
-        mut varied: BTreeSet<String>,
+        varied: &BTreeSet<String>,
         is_seed_given: bool,
     ) -> bool {
         let corpus = &self.corpus;
@@ -197,9 +196,7 @@ impl HuntDir {
             }
             .words()
         };
-        // Hunts of older versions never varied the workload, and are resumed that way.
-        varied.retain(|name| name != "workload" || corpus.varied.contains(name));
-        words(plan) == words(stored) && varied == corpus.varied
+        words(plan) == words(stored) && *varied == corpus.varied
     }
 }
 
@@ -233,12 +230,7 @@ impl Hunt {
 
     /// Suppressions may have changed since the last run.
     pub(crate) fn suppress(&mut self, suppressions: Vec<Suppression>) {
-        for case in &mut self.dir.corpus.cases {
-            case.known = known::note(&suppressions, case);
-            for it in &mut case.followed {
-                it.known = known::note(&suppressions, it);
-            }
-        }
+        suppress(&mut self.dir.corpus.cases, &suppressions);
         self.suppressions = suppressions;
     }
 
@@ -285,7 +277,7 @@ impl Hunt {
                 work_before: Work::since(&dir.corpus, Work::default()),
                 gaps_before: dir.corpus.gaps.clone(),
                 warnings_before: dir.corpus.warnings.clone(),
-                night: Night::begin(&plan),
+                night: Night::begin(plan.folder_of_definition()),
                 ..Session::default()
             },
             dir,
@@ -421,10 +413,10 @@ impl Hunt {
     fn gaps(&self) -> BTreeMap<String, String> {
         let (plan, padded) = (&self.plan, self.dir.corpus.padded);
         let values = match (&self.refusal, padded) {
-            (Some(refusal), Some(0)) => Some(format!("no large value was tried: {refusal}")),
+            (Some(refusal), 0) => Some(format!("no large value was tried: {refusal}")),
             (Some(refusal), _) => Some(format!("only some sizes of values were tried: {refusal}")),
             // An application's script chooses its own values.
-            (None, Some(0)) if plan.values_together().is_ok() => {
+            (None, 0) if plan.values_together().is_ok() => {
                 Some("no large value was tried; --value-size asks for them".into())
             }
             (None, _) => None,

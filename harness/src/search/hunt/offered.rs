@@ -48,7 +48,7 @@ pub(super) fn called(plan: &Plan, history: &History, run: &Path) -> BTreeMap<Str
 impl Hunt {
     pub(super) fn unused(&self) -> Unused {
         let (target, corpus) = (self.plan.target, &self.dir.corpus);
-        // A hunt of an older version has not counted its calls.
+        // Nothing is known before the first run has ended, and SQL counts no calls.
         if corpus.called.is_empty() {
             return Unused::default();
         }

@@ -138,9 +138,6 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> RunResul
     for role in took.clone().flat_map(|value| value.roles.values()) {
         *roles.entry(role.clone()).or_default() += 1;
     }
-    let answered = run.summary.tested.as_ref().map_or(1.0, |tested| {
-        1.0 - tested.without_success_ms as f64 / tested.asked_ms.max(1) as f64
-    });
     let is_starved = !plan.least_work().shortfalls(&run.history).is_empty();
     let checks = run.summary.checks.iter();
     let unmade = checks.filter(|check| {
@@ -172,7 +169,6 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> RunResul
             .map(|(subject, what)| (subject.into(), what.into()))
             .chain(weak)
             .collect(),
-        answered: answered.clamp(0.0, 1.0),
         took: took
             .filter(|_| plan.load() == Load::Clients)
             .map(|value| value.id)

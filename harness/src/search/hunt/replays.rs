@@ -63,25 +63,38 @@ impl Hunt {
     /// # Errors
     /// When one can't be written.
     pub(crate) fn store_plans(&self) -> anyhow::Result<()> {
-        let cases = &self.dir.corpus.cases;
         let replays = self.replays().0;
-        let plans = replays
-            .iter()
-            .flat_map(|it| it.cases.iter().map(|&at| (&cases[at], it.plan.to_request())));
-        store(&self.dir.path, plans)
+        let plan = |at| {
+            Some(
+                replays
+                    .iter()
+                    .find(|it| it.cases.contains(&at))?
+                    .plan
+                    .to_request(),
+            )
+        };
+        store(&self.dir.path, &self.dir.corpus.cases, plan)
     }
 }
 
-/// Replaces the plans in this directory of a hunt.
-pub(crate) fn store<'a>(
+/// Replaces the plans of these cases in the directory of a hunt, and leaves other files alone. `plan` gives that of a case by its
+/// position, if it can still be run.
+pub(crate) fn store(
     directory: &Path,
-    plans: impl Iterator<Item = (&'a Case, RunRequest)>,
+    cases: &[Case],
+    plan: impl Fn(usize) -> Option<RunRequest>,
 ) -> anyhow::Result<()> {
-    let folder = directory.join(PLANS);
-    files::remove(&folder)?;
-    for (case, plan) in plans.filter(|it| !it.0.has_run()) {
-        std::fs::create_dir_all(&folder)?;
-        files::save(&directory.join(case.plan_without_run()), plan.stored()?)?;
+    for (at, case) in cases.iter().enumerate().filter(|it| !it.1.has_run()) {
+        let file = directory.join(case.plan_without_run());
+        match plan(at) {
+            Some(plan) => {
+                std::fs::create_dir_all(directory.join(PLANS))?;
+                files::save(&file, plan.stored()?)?;
+            }
+            // The finding would otherwise have a command that fails.
+            None if file.is_file() => std::fs::remove_file(file)?,
+            None => {}
+        }
     }
     Ok(())
 }

@@ -8,6 +8,7 @@ use partita_stored_run::cause::SMALL_PLAN;
 
 use super::directory::HuntDir;
 use super::hunting::Finding;
+use crate::os::output::{Kind, Output, numbered};
 use crate::reproduce::shrink::{self, Options, Progress, Shrunk};
 use crate::reproduce::small_run;
 
@@ -50,11 +51,13 @@ pub(crate) fn reproduce(
     if time.is_zero() {
         return Ok(Reproduction::default());
     }
-    let file = dir.path.join(SMALL_PLAN);
+    let file = numbered(SMALL_PLAN.trim_end_matches(".toml"), |stem| {
+        Output::claim(&dir.path.join(format!("{stem}.toml")), Kind::Plan, &[])
+    })?;
     let options = Options {
         original: finding.outcome.run_dir.clone(),
-        runs_dir: dir.path.join(crate::os::files::SHRINKING),
-        save: &|plan| crate::os::files::save(&file, plan),
+        runs_dir: finding.outcome.run_dir.join(crate::os::files::SHRINKING),
+        save: &|plan| file.write(plan),
         small_run: small_run::FOLDER,
         repeats: REPLAYS,
         tries: TRIES,
@@ -80,6 +83,6 @@ pub(crate) fn reproduce(
     Ok(Reproduction {
         hits: shrinking.repeats.hits,
         runs: shrinking.repeats.runs,
-        small: shrunk.map(|shrunk| (shrunk, file.clone())),
+        small: shrunk.map(|shrunk| (shrunk, file.path().into())),
     })
 }

@@ -1,21 +1,26 @@
 //! The stored state of a hunt, `corpus.json`: its options, its counts and its coverage.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod upgrade;
 
-use anyhow::bail;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use anyhow::{Context, ensure};
 use partita_generator::hunt::random_schedule::EarlierRuns;
 pub(crate) use partita_generator::hunt::search_space::Schedule;
 use partita_generator::hunt::waste::{Effort, Spent, Waste};
 use partita_nemesis::crash_points::CrashPoints;
 use serde::{Deserialize, Serialize};
 
+use self::upgrade::upgrade;
 use super::capacity::Capacity;
 use super::coverage::{Observation, ObservationKind};
 use super::crash_point_coverage::{CrashPointCoverage, ErrorPointCoverage};
-use super::nights::Night;
 use super::reached::Reached;
 use super::warnings::{Warnings, WorstOutages};
 use crate::judge::evidence::Tried;
+use crate::os::files;
+use crate::results::nights::Night;
 use crate::text::units::counted;
 use crate::triage::Case;
 use crate::triage::known::Suppression;
@@ -55,9 +60,9 @@ pub(crate) struct Corpus {
     /// The number of runs that were ended early: by Ctrl-C, by another one's violation, or because their values were refused.
     #[serde(default)]
     pub(crate) cut_short: u64,
-    /// The number of finished runs with padded values. Older versions did not count them.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) padded: Option<u64>,
+    /// The number of finished runs with padded values.
+    #[serde(default)]
+    pub(crate) padded: u64,
     /// What finished runs have not checked, by subject.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) gaps: BTreeMap<String, GapCount>,
@@ -198,12 +203,6 @@ pub(crate) struct KeptRun {
     /// The name of its run directory, while that is there.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) run: Option<String>,
-    /// The observations that it showed first, as indexes into `observations`.
-    pub(crate) new: Vec<usize>,
-    /// Only older versions, which mutated schedules, set this.
-    pub(crate) changed: u64,
-    /// The share of the time in which clients got answers, from 0 to 1.
-    pub(crate) answered: f64,
     pub(crate) schedule: Schedule,
 }
 
@@ -231,8 +230,6 @@ pub(crate) struct RunResult {
     pub(crate) warnings: Warnings,
     /// The share of the load in which the machine held up the nodes or the clients.
     pub(crate) held_up: f64,
-    /// The share of the time in which clients got answers, from 0 to 1.
-    pub(crate) answered: f64,
     /// The roles that nodes had, and how many nodes were hit while they had them.
     pub(crate) roles: BTreeMap<String, u64>,
 }
@@ -269,25 +266,29 @@ impl Corpus {
             format: FORMAT,
             command,
             varied,
-            padded: Some(0),
             ..Corpus::default()
         }
     }
 
     /// Reads a `corpus.json`.
+    pub(crate) fn read(path: &Path) -> anyhow::Result<Corpus> {
+        Corpus::parse(&files::read(path)?).with_context(|| format!("`{}`", path.display()))
+    }
+
+    /// Parses a `corpus.json` of this release or an earlier one.
     ///
     /// # Errors
     /// When it is malformed, or of another format.
     pub(crate) fn parse(text: &str) -> anyhow::Result<Corpus> {
-        #[derive(Deserialize)]
-        struct Head {
-            format: u32,
-        }
-        let head: Head = serde_json::from_str(text)?;
-        if head.format != FORMAT {
-            bail!("is of format {}, and this program reads {FORMAT}", head.format);
-        }
-        Ok(serde_json::from_str(text)?)
+        let stored: serde_json::Value = serde_json::from_str(text)?;
+        let format = stored["format"].as_u64().context("is not the state of a hunt")?;
+        ensure!(
+            format == u64::from(FORMAT),
+            "is of format {format}, and this program reads {FORMAT}"
+        );
+        let mut corpus = serde_json::from_str(text)?;
+        upgrade(&mut corpus, &stored);
+        Ok(corpus)
     }
 
     /// A line for the result of a hunt, if its test cases have had crash states.
@@ -327,7 +328,7 @@ impl Corpus {
 
     /// Counts the values, functions and faults of a run, whatever its verdict. Returns the faults that took effect.
     pub(crate) fn note_use(&mut self, schedule: &Schedule, result: &RunResult) -> Vec<String> {
-        self.padded = self.padded.map(|padded| padded + u64::from(result.is_padded));
+        self.padded += u64::from(result.is_padded);
         self.drawn
             .extend(schedule.variables.iter().chain(&result.test_cases.drawn).cloned());
         for (function, ok) in &result.called {
@@ -384,7 +385,7 @@ impl Corpus {
         if self.observations.len() >= OBSERVATIONS_MAX {
             unseen.clear();
         }
-        let new: Vec<usize> = (self.observations.len()..).take(unseen.len()).collect();
+        let new = unseen.len();
         let unseen = unseen
             .into_iter()
             .map(|Observation { kind, name }| ObservationCount {
@@ -397,22 +398,18 @@ impl Corpus {
         for (role, hit) in result.roles {
             *self.roles.entry(role).or_default() += hit;
         }
-        for name in took.into_iter().filter(|_| !new.is_empty()) {
+        for name in took.into_iter().filter(|_| new > 0) {
             self.faults.entry(name).or_default().found_new += 1;
         }
-        let count = new.len();
-        if count > 0 {
+        if new > 0 {
             self.kept.push(KeptRun {
                 number,
                 run: Some(run.to_owned()),
-                new,
-                changed: 0,
-                answered: result.answered,
                 schedule,
             });
             self.kept.drain(..self.kept.len().saturating_sub(KEPT_MAX));
         }
-        count
+        new
     }
 
     pub(crate) fn crash_point_coverage(&self) -> CrashPointCoverage {
@@ -446,7 +443,6 @@ pub(crate) mod tests {
     use partita_generator::faults::PlannedFault;
 
     use super::*;
-    use crate::text::documented_formats::assert_documented;
 
     pub(crate) fn schedule(faults: &[(&str, &str)]) -> Schedule {
         let faults = (0..).zip(faults).map(|(id, (fault, shape))| PlannedFault {
@@ -485,7 +481,6 @@ pub(crate) mod tests {
         RunResult {
             observations: observations.collect(),
             took: took.collect(),
-            answered: 1.0,
             operations: 100,
             is_starved: false,
             roles: BTreeMap::from([("leader".into(), 1), ("follower".into(), 0)]),
@@ -534,7 +529,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn what_is_stored_is_documented_and_read_back() {
+    fn what_is_stored_is_read_back() {
         let mut corpus = corpus();
         corpus.record(schedule(&[("kill", "leader")]), "a", result(&["starts"], 0..1));
         corpus.found.push(StoredViolation {
@@ -545,17 +540,9 @@ pub(crate) mod tests {
         corpus.gaps.insert("replicas".into(), GapCount::default());
         assert_eq!(Vec::from_iter(corpus.runs()), ["a", "b", "c"]);
         let text = serde_json::to_string(&corpus).unwrap();
-        assert_documented("corpus.json", &serde_json::from_str(&text).unwrap());
         assert_eq!(Corpus::parse(&text).unwrap(), corpus);
         let refused = |text: &str| Corpus::parse(text).unwrap_err().to_string();
         assert!(refused(&text.replace("\"format\":1", "\"format\":7")).contains("is of format 7"));
         assert!(refused(&text[..text.len() / 2]).contains("line 1"));
-    }
-
-    /// A file that version 0.1.0 wrote.
-    #[test]
-    fn stored_hunts_can_be_resumed() {
-        let stored = Corpus::parse(include_str!("stored/corpus.json")).unwrap();
-        assert!(stored.runs > 0 && !stored.kept.is_empty());
     }
 }

@@ -1,21 +1,23 @@
 //! A hunt on several machines: each shard hunts with a seed of its own, and their results give one verdict.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 use partita_checker::Verdict;
+use partita_stored_run::RunFile;
 use serde::{Deserialize, Serialize};
 
 use super::saved_state::Corpus;
-use crate::matrix_run::directory::{RESULT, ShardVersion};
-use crate::matrix_run::shard::Placement;
-use crate::matrix_run::summary::version_warnings;
 use crate::os::files;
+use crate::os::own_executable::command;
 use crate::remote::{Machines, SentFiles, Work};
+use crate::results::shards::{Merged, Placement, Start};
+use crate::results::test::{Attempt, TestResult};
+use crate::results::{RESULT, outputs};
 use crate::text::units::{counted, stamp};
-use crate::triage::{Case, end_night, known};
+use crate::triage::{Case, carry_over, end_night};
+use crate::verdict::rank;
 
 /// The cases of all hunts in a directory.
 const CASES: &str = "cases.json";
@@ -34,6 +36,8 @@ pub(crate) struct Outcome {
     target_version: Option<String>,
     /// The run with its violation.
     pub(crate) run_dir: Option<PathBuf>,
+    #[serde(skip)]
+    seconds: f64,
     #[serde(skip)]
     has_ended: bool,
     #[serde(skip)]
@@ -56,8 +60,8 @@ pub(crate) fn work(
     time: Duration,
     jobs: Option<u16>,
 ) -> anyhow::Result<Work> {
-    let (mut command, mut sent) = (corpus.command.clone(), SentFiles::default());
-    if let (true, [_, target, options @ ..]) = (machines.get_files(), &mut command[..]) {
+    let (mut words, mut sent) = (corpus.command.clone(), SentFiles::default());
+    if let (true, [_, target, options @ ..]) = (machines.get_files(), &mut words[..]) {
         *target = sent.add_target(Path::new(""), target)?;
         sent.add_programs(options)?;
     }
@@ -74,7 +78,7 @@ pub(crate) fn work(
             .collect(),
         known: corpus.known.clone(),
         manner: corpus.manner,
-        ..Corpus::new(command, corpus.varied.clone())
+        ..Corpus::new(words, corpus.varied.clone())
     };
     Ok(Work {
         sent,
@@ -96,8 +100,7 @@ pub(crate) fn has_violation(result: &str) -> bool {
 /// Reads what a start of this shard left in its directory.
 pub(crate) fn outcome(shard: u64, start: &Path) -> anyhow::Result<Outcome> {
     let about = || format!("the shard in `{}`", start.display());
-    let corpus = std::fs::read_to_string(start.join(files::HUNT)).with_context(about)?;
-    let corpus = Corpus::parse(&corpus).with_context(about)?;
+    let corpus = Corpus::read(&start.join(files::HUNT))?;
     let stored = std::fs::read(start.join(RESULT))
         .ok()
         .map(|text| serde_json::from_slice(&text));
@@ -134,6 +137,7 @@ pub(crate) fn outcome(shard: u64, start: &Path) -> anyhow::Result<Outcome> {
         runs: corpus.runs,
         target_version: corpus.target_version,
         run_dir,
+        seconds: corpus.seconds,
         has_ended,
         has_known: corpus.cases.iter().any(|it| it.recent > 0 && it.known.is_some()),
     })
@@ -145,12 +149,15 @@ pub(crate) fn continue_in(directory: &Path, corpus: &mut Corpus) -> anyhow::Resu
     if !earlier.exists() {
         return Ok(directory.to_owned());
     }
+    ensure!(
+        !RunFile::Plan.of(directory).exists(),
+        "`{}` holds a run, and no hunt: name another --dir",
+        directory.display()
+    );
+    outputs::check(directory)?;
     corpus.crash_points = files::read_json(&earlier)?;
     if directory.join(CASES).exists() {
-        corpus.cases = files::read_json(&directory.join(CASES))?;
-    }
-    for case in &mut corpus.cases {
-        (case.known, case.plan) = (known::note(&corpus.known, case), String::new());
+        corpus.cases = carry_over(files::read_json(&directory.join(CASES))?, &corpus.known);
     }
     Ok(directory.join(stamp(SystemTime::now())))
 }
@@ -163,7 +170,7 @@ pub(crate) fn unite<'a>(
 ) -> anyhow::Result<()> {
     let earlier = corpus.cases.len();
     for start in starts {
-        let shard: Corpus = files::read_json(&start.join(files::HUNT))?;
+        let shard = Corpus::read(&start.join(files::HUNT))?;
         corpus.crash_points.unite(&shard.crash_points);
         // A shard has begun with the same cases, in the same order.
         for (own, case) in corpus
@@ -196,62 +203,67 @@ pub(crate) fn unite<'a>(
     )
 }
 
-/// A warning if the shards ran different versions of the target.
-pub(crate) fn version_warning(outcomes: &[Outcome], placements: &[Placement]) -> Option<String> {
-    let mut shards: BTreeMap<String, BTreeSet<u64>> = BTreeMap::new();
-    for outcome in outcomes {
-        if let Some(version) = &outcome.target_version {
-            shards.entry(version.clone()).or_default().insert(outcome.shard);
+impl Outcome {
+    /// A start that was lost says nothing, unless it had seen something. Another start may take its place.
+    pub(crate) fn counts(&self) -> bool {
+        self.has_ended || self.verdict != Verdict::NotExercised
+    }
+
+    /// The start as a test of the hunt in this directory.
+    pub(crate) fn as_test(&self, directory: &Path, merged: &Merged) -> TestResult {
+        let attempt = self.run_dir.iter().map(|run| Attempt {
+            verdict: self.verdict,
+            command: command(&[
+                "run".into(),
+                "--plan".into(),
+                RunFile::Plan.of(run).display().to_string(),
+            ]),
+            run: Some(run.strip_prefix(directory).unwrap_or(run).into()),
+            ..Attempt::default()
+        });
+        TestResult {
+            name: format!(
+                "shard {}",
+                Placement::with_failure(&merged.placements, self.shard)
+            ),
+            verdict: self.verdict,
+            reason: self.reason.clone(),
+            attempts: attempt.collect(),
+            seconds: self.seconds,
+            unfinished: false,
         }
     }
-    let versions = Vec::from_iter(shards.into_iter().map(|(version, shards)| ShardVersion {
-        target: "the target".into(),
-        version,
-        shards,
-    }));
-    version_warnings(&versions, placements)
-        .next()
-        .filter(|_| versions.len() > 1)
 }
 
-/// The worst of the shards. One that was lost and started again counts by its end, unless it had seen something. A violation
-/// may have ended the other shards, so it outranks their failures.
-pub(crate) fn judge(outcomes: &[Outcome], shards: u64, placements: &[Placement]) -> (Verdict, String) {
-    let counts = |outcome: &&Outcome| outcome.has_ended || outcome.verdict != Verdict::NotExercised;
-    let with = |verdict| {
-        outcomes
-            .iter()
-            .filter(counts)
-            .find(|outcome| outcome.verdict == verdict)
-    };
-    let worst = [
-        Verdict::Invalid,
-        Verdict::HarnessFailure,
-        Verdict::Unknown,
-        Verdict::NotExercised,
-    ]
-    .into_iter()
-    .find_map(with);
-    let missing = (1..=shards).find(|&shard| !outcomes.iter().any(|it| it.shard == shard && it.has_ended));
+/// Sums up the starts of `count` shards that have hunted in this target.
+pub(crate) fn merge(outcomes: &[Outcome], target: &str, count: u64, placements: Vec<Placement>) -> Merged {
+    let starts = outcomes.iter().map(|it| Start {
+        shard: it.shard,
+        is_complete: it.has_ended,
+        versions: Vec::from_iter(it.target_version.clone().map(|it| (target, None, it))),
+    });
+    Merged::of(count, starts, placements)
+}
+
+/// The worst of `count` shards. A violation may have ended the others, so it outranks their failures.
+pub(crate) fn judge(outcomes: &[Outcome], count: u64, merged: &Merged) -> (Verdict, String) {
+    let failed = outcomes
+        .iter()
+        .filter(|it| it.counts() && it.verdict != Verdict::Valid);
+    if let Some(worst) = failed.rev().max_by_key(|it| rank(it.verdict)) {
+        let name = Placement::with_failure(&merged.placements, worst.shard);
+        return (worst.verdict, format!("shard {name}: {}", worst.reason));
+    }
     let runs = counted(outcomes.iter().map(|outcome| outcome.runs).sum(), "run");
-    let name = |shard| Placement::with_failure(placements, shard);
-    let came = if outcomes.iter().any(|it| it.has_known) {
-        "only suppressed violations came"
-    } else {
-        "nothing was violated"
+    let came = match outcomes.iter().any(|it| it.has_known) {
+        true => "only suppressed violations came",
+        false => "nothing was violated",
     };
-    match (worst, missing.map(name)) {
-        (Some(worst), _) => (
-            worst.verdict,
-            format!("shard {}: {}", name(worst.shard), worst.reason),
-        ),
-        (None, Some(shard)) => (
-            Verdict::NotExercised,
-            format!("{came} in {runs}, but shard {shard} did not run to its end"),
-        ),
-        (None, None) => (
+    match merged.missing() {
+        Some(missing) => (Verdict::NotExercised, format!("{came} in {runs}; {missing}")),
+        None => (
             Verdict::Valid,
-            format!("{came} in {runs} of {}", counted(shards, "shard")),
+            format!("{came} in {runs} of {}", counted(count, "shard")),
         ),
     }
 }
@@ -271,7 +283,7 @@ mod tests {
             let shard = Corpus {
                 crash_points: serde_json::from_value(points).unwrap(),
                 crash_faults: vec!["kill".into()],
-                ..Corpus::default()
+                ..Corpus::new(Vec::new(), Default::default())
             };
             let start = files::create_unique(home, call).unwrap();
             files::write(&start, files::HUNT, &serde_json::to_string(&shard).unwrap()).unwrap();
@@ -282,6 +294,11 @@ mod tests {
         assert_eq!(all.crash_point_coverage().visited, 2);
         assert_eq!(continue_in(home, &mut next).unwrap().parent(), Some(home));
         assert_eq!(next.crash_points, all.crash_points);
+        for foreign in ["index.html", "plan.toml"] {
+            std::fs::write(home.join(foreign), "mine").unwrap();
+            assert!(continue_in(home, &mut next).is_err(), "{foreign}");
+            std::fs::remove_file(home.join(foreign)).unwrap();
+        }
     }
 
     #[test]
@@ -308,14 +325,13 @@ mod tests {
                 runs: 1,
                 target_version: None,
                 run_dir: None,
+                seconds: 1.0,
                 has_known: false,
                 has_ended,
             };
-            assert_eq!(
-                judge(&Vec::from_iter(starts.iter().map(outcome)), 2, &[]).0,
-                expected,
-                "{starts:?}"
-            );
+            let outcomes = Vec::from_iter(starts.iter().map(outcome));
+            let merged = merge(&outcomes, "kv", 2, Vec::new());
+            assert_eq!(judge(&outcomes, 2, &merged).0, expected, "{starts:?}");
         }
     }
 }

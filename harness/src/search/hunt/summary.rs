@@ -260,7 +260,7 @@ impl<'a> HuntSummary<'a> {
             let reason = self.judged().1;
             return match self.session.failed_before {
                 0 => reason,
-                // Of each case, only one run is stored.
+                // Of a suppressed case, only one run is stored.
                 _ if !self.corpus.cases.is_empty() => {
                     format!("some runs failed before the hunt was resumed; otherwise {reason}")
                 }

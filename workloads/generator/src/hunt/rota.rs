@@ -62,9 +62,16 @@ impl Rota {
         had.map(|(name, it)| (name.as_str(), *it))
     }
 
-    /// How many runs of this strategy were drawn. Earlier versions counted only those that had ended.
+    /// Each run that has ended was drawn. An account of an earlier release has only the first count.
+    pub fn count_ended_runs_as_turns(&mut self) {
+        self.0
+            .values_mut()
+            .for_each(|it| it.turns = it.turns.max(it.runs));
+    }
+
+    /// How many runs of this strategy were drawn.
     pub(super) fn turns(&self, strategy: &str) -> u64 {
-        self.0.get(strategy).map_or(0, |it| it.turns.max(it.runs))
+        self.0.get(strategy).map_or(0, |it| it.turns)
     }
 
     /// A new strategy begins halfway, as in the method of Sainte-Laguë. So the heavier ones come first.
@@ -113,9 +120,8 @@ impl Rota {
             let owed = self.owed_ms(strategy, usual_ms).saturating_sub(paid);
             self.0.entry((*strategy).to_owned()).or_default().owed_ms = Some(owed);
         }
-        let turns = self.turns(charge.strategy) + 1;
         let account = self.0.entry(charge.strategy.to_owned()).or_default();
-        account.turns = turns;
+        account.turns += 1;
         account.owed_ms = Some(account.owed_ms.unwrap_or(0).saturating_add(charge.expected_ms));
     }
 
@@ -201,6 +207,7 @@ mod tests {
     fn a_strategy_that_is_new_to_an_old_hunt_gets_only_its_share() {
         let old = r#"{"a": {"episodes": 900, "ms": 9000000}, "b": {"episodes": 900, "ms": 9000000}}"#;
         let mut rota: Rota = serde_json::from_str(old).unwrap();
+        rota.count_ended_runs_as_turns();
         assert_eq!(take(&mut rota, [1.0; 3], [12; 3], 1, 6), [0, 1, 2, 0, 1, 2]);
         assert_eq!(rota.turns("a"), 902);
     }

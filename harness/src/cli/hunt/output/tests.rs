@@ -175,10 +175,10 @@ fn a_hunt_that_found_nothing_says_how_far_it_got() {
 
 #[test]
 fn crash_points_are_stored_as_documented() {
+    let counts = json!({"seen": {"load": 1}, "before": {}, "after": {}, "awaited_ms": 0});
     let mut corpus = three_runs();
-    let point = json!({"link of a following start": {"seen": {"load": 1}, "before": {}, "after": {}, "awaited_ms": 0}});
-    corpus.crash_points = serde_json::from_value(point).unwrap();
-    assert_documented("corpus.json", &json!(corpus));
+    corpus.crash_points = serde_json::from_value(json!({"link of a following start": counts})).unwrap();
+    assert_documented("object of crash point counts", &json!(corpus.crash_points));
 }
 
 #[test]
@@ -220,7 +220,6 @@ fn a_warning_is_stored_and_told_whatever_the_verdict() {
     let leak = serde_json::from_value(leak).unwrap();
     corpus.warnings.add(&leak);
     corpus.warnings.add(&leak);
-    assert_documented("corpus.json", &json!(corpus));
     let mut corpus = Corpus::parse(&json!(corpus).to_string()).unwrap();
     assert!(corpus.runs().any(|it| it == "b"));
     assert!(text(&ended(&corpus)).contains("  leak, in 2 runs: n1 grew\n"));

@@ -91,7 +91,6 @@ impl Hunting<'_> {
     fn crashed_at_start(&mut self, planned: Planned, outcome: Outcome) -> anyhow::Result<Ending> {
         let summary = failed_start::count(&outcome.run_dir, &planned.plan)?;
         let run = summary.run.clone();
-        self.hunt.dir.ended.insert(run.clone());
         let result = RunResult {
             is_starved: true,
             ..RunResult::default()
@@ -259,27 +258,33 @@ impl Hunting<'_> {
         }
     }
 
-    /// Counts the cases of a run for good. One run of each case is enough.
+    /// Counts the cases of a run for good. Two bugs can share a signature, so the run stays unless it only repeats what the user has
+    /// suppressed.
     fn settle(&mut self, finding: Finding, cases: Vec<Case>) {
         let (Unshrunk { runs, others }, corpus) = (&mut self.unshrunk, &mut self.hunt.dir.corpus);
         self.hunt.session.unjudged_ms += finding.plan.time_limit_ms * unjudged_percent(&cases) / 100;
         let (run, fails) = (&finding.outcome.run_dir, cases.iter().any(Case::fails));
-        let mut is_kept = fails && self.found.is_none();
+        let is_suppressed = are_known(&cases) && !finding.outcome.has_unjudged_history();
+        let mut is_example = fails && self.found.is_none();
         for case in cases {
             let (own, at) = (case.run.clone(), case.add_to(others));
-            is_kept |= others[at].run == own;
+            is_example |= others[at].run == own;
             self.steering.showed(&finding.plan, at, &others[at]);
         }
         corpus.cases.clone_from(others);
         for case in runs.iter().flat_map(|it| &it.1) {
             case.clone().add_to(&mut corpus.cases);
         }
-        corpus.found.retain(|it| is_kept || !run.ends_with(&it.run));
-        if fails {
-            self.found.get_or_insert(finding);
-        } else {
+        if is_suppressed && !is_example {
+            corpus.found.retain(|it| !run.ends_with(&it.run));
+            self.hunt.dir.release(run);
+        }
+        if is_suppressed || fails && !is_example {
             // The nodes' data is most of an artifact, and serves only to find a cause.
             let _ = directory::remove_data(run);
+        }
+        if fails {
+            self.found.get_or_insert(finding);
         }
     }
 }

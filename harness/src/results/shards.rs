@@ -1,9 +1,15 @@
-//! A shard: the part of a matrix run that one machine runs.
+//! A shard is the part of a matrix run or a hunt that one machine runs.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::path::Path;
 use std::str::FromStr;
 
+use partita_history::printable;
+use partita_stored_run::RunFile;
 use serde::{Deserialize, Serialize};
+
+use crate::os::files;
 
 /// More shards are surely a mistake.
 pub(crate) const SHARDS_MAX: u64 = 10_000;
@@ -25,14 +31,113 @@ pub(crate) struct Placement {
     pub(crate) failure: Option<String>,
 }
 
+/// One time that a shard was started.
+pub(crate) struct Start<'a> {
+    pub(crate) shard: u64,
+    /// Whether it has ended, and all that it did is here.
+    pub(crate) is_complete: bool,
+    /// For each run that names a version: its target, the program that it was given if any, and that version.
+    pub(crate) versions: Vec<(&'a str, Option<&'a str>, String)>,
+}
+
+/// What is known of the shards of a result as a whole.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Merged {
+    /// The shards that were not there, or had not ended.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    missing_shards: Vec<u64>,
+    /// Where Partita has started them, if it has.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) placements: Vec<Placement>,
+    /// The targets of which the shards had different versions.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    mixed_versions: Vec<ShardVersion>,
+}
+
+/// A version of a target, and the shards that ran it.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct ShardVersion {
+    target: String,
+    version: String,
+    shards: BTreeSet<u64>,
+}
+
+impl Merged {
+    /// Sums up the starts of `count` shards.
+    pub(crate) fn of<'a>(
+        count: u64,
+        starts: impl Iterator<Item = Start<'a>>,
+        placements: Vec<Placement>,
+    ) -> Merged {
+        let mut missing = BTreeSet::from_iter(1..=count);
+        let mut programs: BTreeMap<_, BTreeMap<String, BTreeSet<u64>>> = BTreeMap::new();
+        for start in starts {
+            if start.is_complete {
+                missing.remove(&start.shard);
+            }
+            for (target, program, version) in start.versions {
+                let versions = programs.entry((target, program)).or_default();
+                versions.entry(version).or_default().insert(start.shard);
+            }
+        }
+        // Versions that the same shards ran differ by their tests, not by their machines.
+        programs.retain(|_, versions| BTreeSet::from_iter(versions.values()).len() > 1);
+        let mixed = programs.into_iter().flat_map(|((target, _), versions)| {
+            versions.into_iter().map(|(version, shards)| ShardVersion {
+                target: target.to_owned(),
+                version,
+                shards,
+            })
+        });
+        Merged {
+            missing_shards: missing.into_iter().collect(),
+            placements,
+            mixed_versions: mixed.collect(),
+        }
+    }
+
+    /// Names the shards whose absence keeps the result from passing, if there are any.
+    pub(crate) fn missing(&self) -> Option<String> {
+        let shards = self.missing_shards.iter();
+        let shards = Vec::from_iter(shards.map(|&it| Placement::with_failure(&self.placements, it)));
+        (!shards.is_empty()).then(|| format!("missing or unfinished: shard {}", shards.join(", ")))
+    }
+
+    /// A warning for each target of which the shards had different versions.
+    pub(crate) fn version_warnings(&self) -> impl Iterator<Item = String> {
+        let version = |it: &ShardVersion| {
+            let shards = Vec::from_iter(it.shards.iter().map(|&it| Placement::name(&self.placements, it)));
+            format!("{} in shard {}", printable(&it.version), shards.join(", "))
+        };
+        let targets = self
+            .mixed_versions
+            .chunk_by(|one, other| one.target == other.target);
+        targets.map(move |all| {
+            let versions = Vec::from_iter(all.iter().map(version)).join("; ");
+            format!("different versions of {}: {versions}", all[0].target)
+        })
+    }
+}
+
+/// The version of the target in this run directory, if it can be compared between machines.
+pub(crate) fn target_version(run: &Path) -> Option<String> {
+    let verdict: serde_json::Value = files::read_json(&RunFile::Verdict.of(run)).ok()?;
+    // A definition that can't ask for the version has the path of its program there.
+    verdict["facts"][files::TARGET_VERSION]
+        .as_str()
+        .filter(|version| !Path::new(version).is_absolute())
+        .map(str::to_owned)
+}
+
 impl Placement {
     /// `3 on lab1`; or `3`, if none of these is that shard's.
-    pub(crate) fn name(all: &[Placement], shard: u64) -> String {
+    fn name(all: &[Placement], shard: u64) -> String {
         let own = all.iter().find(|it| it.shard == shard);
         own.map_or(shard.to_string(), |own| format!("{shard} on {}", own.host))
     }
 
-    /// The same, with the cause if it failed.
+    /// The name of a shard, with the cause if it failed.
     pub(crate) fn with_failure(all: &[Placement], shard: u64) -> String {
         let name = Placement::name(all, shard);
         match all
@@ -40,7 +145,7 @@ impl Placement {
             .find(|it| it.shard == shard)
             .and_then(|own| own.failure.as_ref())
         {
-            Some(why) => format!("{name} ({})", partita_history::printable(why)),
+            Some(why) => format!("{name} ({})", printable(why)),
             None => name,
         }
     }

@@ -1,4 +1,4 @@
-//! A test of the matrix: what to run, and its result.
+//! A test of a matrix: what to run, and its result. A shard of a hunt has such a result too.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

@@ -1,6 +1,6 @@
 //! The earlier results of a hunt, and which commit each has tested.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::SystemTime;
 
@@ -9,10 +9,8 @@ use partita_checker::Verdict;
 use partita_history::printable;
 use serde::{Deserialize, Serialize};
 
-use crate::plan::Plan;
-
-/// So many are kept.
-pub(super) const NIGHTS_MAX: usize = 30;
+/// How many nights a hunt keeps.
+pub(crate) const NIGHTS_MAX: usize = 30;
 
 /// A hunt from its start, or from when it was resumed, to its result.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -20,7 +18,7 @@ pub(super) const NIGHTS_MAX: usize = 30;
 pub(crate) struct Night {
     /// In UTC.
     pub(crate) started: String,
-    /// That of the checkout with the definition, or else with the working directory.
+    /// The commit of the checkout with the definition, or else with the working directory.
     pub(crate) commit: Option<String>,
     /// Whether files of that commit were changed.
     pub(crate) has_changes: bool,
@@ -31,8 +29,9 @@ pub(crate) struct Night {
 }
 
 impl Night {
-    pub(crate) fn begin(plan: &Plan) -> Night {
-        let folder = plan.folder_of_definition().unwrap_or_else(|| ".".into());
+    /// A night that begins now. `definition` is the folder of the target's definition, if it has one.
+    pub(crate) fn begin(definition: Option<PathBuf>) -> Night {
+        let folder = definition.unwrap_or_else(|| ".".into());
         // A CI job's image may have no Git.
         let of_job = || {
             ["GITHUB_SHA", "CI_COMMIT_SHA"]

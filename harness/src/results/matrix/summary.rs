@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use partita_checker::Verdict;
 use serde::Serialize;
 
-use crate::matrix_run::directory::{MatrixDir, MatrixRun, ShardVersion};
-use crate::matrix_run::shard::Placement;
+use super::MatrixDir;
+use crate::os::files;
+use crate::results::{Overview, RESULT, Row, outputs};
 use crate::text::console::json_result;
 use crate::text::units;
 use crate::triage::unjudged_percent;
@@ -76,7 +77,7 @@ impl MatrixSummary {
         for (number, it) in canaries.iter().chain(worst) {
             worse(it.verdict, format!("{}: {}", tests[**number].name, it.reason));
         }
-        let missing = missing_shards(&dir.matrix);
+        let missing = dir.matrix.merged.missing();
         if let Some(missing) = &missing {
             worse(Verdict::NotExercised, missing.clone());
         }
@@ -149,10 +150,7 @@ impl MatrixSummary {
         MatrixSummary {
             warnings: missing
                 .into_iter()
-                .chain(version_warnings(
-                    &dir.matrix.mixed_versions,
-                    &dir.matrix.placements,
-                ))
+                .chain(dir.matrix.merged.version_warnings())
                 .collect(),
             verdict,
             reason,
@@ -192,39 +190,58 @@ impl MatrixSummary {
         parts.push(format!("{} took effect", units::counted(faults, "fault")));
         parts.join(", ")
     }
-}
 
-fn missing_shards(matrix: &MatrixRun) -> Option<String> {
-    let shards = Vec::from_iter(
-        matrix
-            .missing_shards
-            .iter()
-            .map(|&shard| Placement::with_failure(&matrix.placements, shard)),
-    );
-    (!shards.is_empty()).then(|| format!("missing or unfinished: shard {}", shards.join(", ")))
-}
-
-/// A warning for each target among these versions.
-pub(crate) fn version_warnings(
-    mixed: &[ShardVersion],
-    placements: &[Placement],
-) -> impl Iterator<Item = String> {
-    let targets = mixed.chunk_by(|one, other| one.target == other.target);
-    targets.map(|versions| {
-        let each = versions.iter().map(|it| {
-            let shards = Vec::from_iter(it.shards.iter().map(|&shard| Placement::name(placements, shard)));
-            format!(
-                "{} in shard {}",
-                partita_history::printable(&it.version),
-                shards.join(", ")
-            )
+    pub(crate) fn overview<'a>(&self, dir: &'a MatrixDir) -> Overview<'a> {
+        let matrix = &dir.matrix;
+        let tests = Vec::from_iter(matrix.tests.iter().enumerate().map(|(number, test)| Row {
+            name: &test.name,
+            target: &test.target,
+            is_canary: test.canary.is_some(),
+            result: dir.done.get(&number),
+        }));
+        let lines = tests.iter().map(|test| match test.result {
+            Some(done) => {
+                let rate = done.rate().map_or(String::new(), |it| format!(", {it} ok/s"));
+                format!("{}: {}{rate}, {:.0} s\n", test.name, done.verdict, done.seconds)
+            }
+            None => format!("{}: not done\n", test.name),
         });
-        format!(
-            "different versions of {}: {}",
-            versions[0].target,
-            Vec::from_iter(each).join("; ")
-        )
-    })
+        let part = String::from_iter(matrix.shard.iter().map(|it| format!(", part {it}")));
+        Overview {
+            command: "matrix",
+            directory: dir.directory.clone(),
+            verdict: self.verdict,
+            reason: self.reason.clone(),
+            started: &matrix.started,
+            seconds: dir.done.values().map(|it| it.seconds).sum(),
+            subject: format!(
+                "{}, started {}, seed {}{part}, {} at a time, Partita {}",
+                matrix.file, matrix.started, matrix.seed, matrix.jobs, matrix.version
+            ),
+            work: self.work(),
+            warnings: self.warnings.iter().cloned().chain(dir.blind_spots()).collect(),
+            findings: dir.groups().into_iter().collect(),
+            charts: vec![(
+                "Faults that took effect".into(),
+                self.faults.clone().into_iter().collect(),
+            )],
+            details: lines.collect(),
+            tests,
+            properties: vec![
+                ("seed", matrix.seed.to_string()),
+                ("shard", matrix.shard.clone().unwrap_or_default()),
+                ("matrix", matrix.file.clone()),
+            ],
+            ..Overview::default()
+        }
+    }
+
+    /// Writes the result of a matrix run that is over into its directory.
+    pub(crate) fn write(&self, dir: &MatrixDir) -> anyhow::Result<()> {
+        self.overview(dir).write()?;
+        outputs::check_result(&dir.directory)?;
+        files::write(&dir.directory, RESULT, &format!("{:#}", json(dir, self)))
+    }
 }
 
 /// The object that `--json` prints; also `result.json`.
@@ -259,8 +276,9 @@ pub(crate) fn json(dir: &MatrixDir, summary: &MatrixSummary) -> serde_json::Valu
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use crate::matrix_run::directory::tests::matrix;
-    use crate::matrix_run::matrix_test::tests::{attempt, test};
+    use crate::results::matrix::tests::matrix;
+    use crate::results::test::tests::{attempt, test};
+    use crate::text::html_builder::tests::unstyled;
 
     /// A matrix run with a canary and three tests: one passed, one (with `<b>` in its name) failed, and one did not start.
     pub(crate) fn sample_matrix_run(home: &std::path::Path) -> MatrixDir {
@@ -302,6 +320,17 @@ pub(crate) mod tests {
             summary.work(),
             "1 invalid, 1 valid, 1 of 1 canaries caught, 1 not done, 0 ok operations, 0 faults took effect"
         );
+    }
+
+    #[test]
+    fn a_matrix_run_as_a_page_in_markdown_and_in_junit() {
+        let home = tempfile::tempdir().unwrap();
+        let dir = sample_matrix_run(home.path());
+        MatrixSummary::of(&dir).write(&dir).unwrap();
+        for name in ["index.html", "summary.md", "junit.xml"] {
+            let text = unstyled(&files::read(&dir.directory.join(name)).unwrap());
+            insta::assert_snapshot!(name, text.replace(&home.path().display().to_string(), "/home"));
+        }
     }
 
     #[test]

@@ -6,6 +6,11 @@
 //! runs/          the run directories
 //! index.html, junit.xml, summary.md, result.json   generated from the above
 //! ```
+//!
+//! [`merge`] makes one matrix run of shards, and [`summary`] has its verdict.
+
+pub(crate) mod merge;
+pub(crate) mod summary;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -17,9 +22,10 @@ use anyhow::{Context, bail};
 use partita_checker::Verdict;
 use serde::{Deserialize, Serialize};
 
-use crate::matrix_run::matrix_test::{MatrixTest, TestResult};
-use crate::matrix_run::shard::Placement;
 use crate::os::files;
+use crate::results::shards::Merged;
+use crate::results::test::{MatrixTest, TestResult};
+use crate::results::{RESULT, outputs};
 use crate::triage::show::Listing;
 use crate::triage::{Case, known};
 
@@ -27,8 +33,6 @@ use crate::triage::{Case, known};
 pub(crate) const FORMAT: u32 = 1;
 /// The tests to run.
 pub(crate) const FILE: &str = "night.json";
-/// The result, which exists only when the matrix run is over.
-pub(crate) const RESULT: &str = "result.json";
 
 /// `night.json`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -51,15 +55,8 @@ pub(crate) struct MatrixRun {
     pub(crate) plan: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) build: Option<String>,
-    /// In a merged matrix run: the shards that were not there, or had not ended.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) missing_shards: Vec<u64>,
-    /// In a matrix run whose shards Partita has started: where.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) placements: Vec<Placement>,
-    /// In a merged matrix run: the targets of which the shards had different versions.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) mixed_versions: Vec<ShardVersion>,
+    #[serde(flatten)]
+    pub(crate) merged: Merged,
     /// Only canaries start after this time, in milliseconds.
     pub(crate) time_budget_ms: Option<u64>,
     /// How often to repeat a failed test.
@@ -82,21 +79,6 @@ pub(crate) struct Earlier {
     #[serde(rename = "cell")]
     pub(crate) test: MatrixTest,
     pub(crate) case: Case,
-}
-
-/// A version of a target, and the shards that ran it.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct ShardVersion {
-    pub(crate) target: String,
-    pub(crate) version: String,
-    pub(crate) shards: BTreeSet<u64>,
-}
-
-impl MatrixRun {
-    /// `, part 3/8`, or nothing.
-    pub(crate) fn part(&self) -> String {
-        self.shard.iter().map(|shard| format!(", part {shard}")).collect()
-    }
 }
 
 /// A matrix run in its directory.
@@ -144,7 +126,7 @@ impl MatrixDir {
     /// Resumes a matrix run.
     ///
     /// # Errors
-    /// When there is none, it can't be read, or it is running.
+    /// When there is none, it can't be read, it is running, or its result would replace a file of another kind.
     pub(crate) fn resume(directory: &Path) -> anyhow::Result<MatrixDir> {
         let file = File::open(directory.join(FILE))
             .with_context(|| format!("`{}` is not the directory of a matrix run", directory.display()))?;
@@ -152,6 +134,8 @@ impl MatrixDir {
             bail!("the matrix run in `{}` is still running", directory.display());
         }
         let mut dir = MatrixDir::read(directory)?;
+        outputs::check(directory)?;
+        outputs::check_result(directory)?;
         // An old result would make the matrix run look finished.
         match fs::remove_file(directory.join(RESULT)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
@@ -336,7 +320,7 @@ fn test_file(number: usize) -> String {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
-    use crate::matrix_run::matrix_test::tests::{attempt, test};
+    use crate::results::test::tests::{attempt, test};
 
     pub(crate) fn matrix(tests: Vec<MatrixTest>) -> MatrixRun {
         MatrixRun {
@@ -370,7 +354,7 @@ pub(crate) mod tests {
         dir.keep(0, half).unwrap();
         let done = dir.done.clone();
         drop(dir);
-        fs::write(directory.join(RESULT), "{}").unwrap();
+        fs::write(directory.join(RESULT), r#"{"tally": {}}"#).unwrap();
         // A partly written file is not a result.
         fs::write(directory.join("cells/.00000.json"), "{\"na").unwrap();
         let dir = MatrixDir::resume(&directory).unwrap();

@@ -8,14 +8,14 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
 use partita_checker::Verdict;
-use partita_stored_run::RunFile;
 use rustix::fs::{SeekFrom, seek};
 use rustix::io::Errno;
 
-use super::directory::{MatrixDir, MatrixRun, RESULT, ShardVersion};
-use super::matrix_test::TestResult;
-use super::shard::{Placement, SHARDS_MAX, Shard};
+use super::{MatrixDir, MatrixRun};
 use crate::os::files;
+use crate::results::RESULT;
+use crate::results::shards::{Merged, Placement, SHARDS_MAX, Shard, Start, target_version};
+use crate::results::test::TestResult;
 
 /// The directories of one shard: each time that it was started. The last is the latest that is complete, if any is.
 type Starts = Vec<MatrixDir>;
@@ -31,13 +31,8 @@ pub(crate) fn merge(
     directory: &Path,
 ) -> anyhow::Result<MatrixDir> {
     let (by_number, of) = numbered(shards)?;
-    let is_over = |number: &u64| {
-        by_number
-            .get(number)
-            .and_then(|starts| starts.last())
-            .is_some_and(is_complete)
-    };
-    let missing_shards = (1..=of).filter(|number| !is_over(number)).collect();
+    let starts = by_number.iter();
+    let starts = starts.flat_map(|(&number, starts)| starts.iter().map(move |it| start(number, it)));
     let lasts = || {
         by_number
             .iter()
@@ -72,74 +67,41 @@ pub(crate) fn merge(
         .context("there is no shard")?;
     let matrix = MatrixRun {
         shard: None,
-        missing_shards,
-        placements,
-        mixed_versions: mixed_versions(&by_number),
+        merged: Merged::of(of, starts, placements),
         tests,
         ..(*first).clone()
     };
     let mut merged = MatrixDir::create(directory, matrix)?;
     for (place, (_, number, at)) in sources.into_iter().enumerate() {
-        if let Some((from, done)) = result(&by_number[&number], at) {
-            let name = merged.matrix.tests[place].name.clone();
-            let done = with_runs(
-                TestResult { name, ..done.clone() },
-                &from.directory,
-                &merged.runs(),
-            )?;
+        let mut results = results(&by_number[&number], at);
+        if let Some((from, done)) = results.pop() {
+            let done = TestResult {
+                name: merged.matrix.tests[place].name.clone(),
+                ..with_runs(done.clone(), &from.directory, &merged.runs())?
+            };
             merged.keep(place, done)?;
+        }
+        // The shards may be removed once they are merged.
+        for (from, failed) in results.into_iter().filter(|it| it.1.verdict != Verdict::Valid) {
+            with_runs(failed.clone(), &from.directory, &merged.runs())?;
         }
     }
     Ok(merged)
 }
 
-/// The versions of each program that was not the same in all runs.
-fn mixed_versions(shards: &BTreeMap<u64, Starts>) -> Vec<ShardVersion> {
-    let mut programs: BTreeMap<_, BTreeMap<String, BTreeSet<u64>>> = BTreeMap::new();
-    for (&number, starts) in shards {
-        for start in starts {
-            for (test, done) in start.results() {
-                // A matrix may ask for several releases.
-                let words = test.tries.iter().flatten().flat_map(|word| word.splitn(2, '='));
-                let binary = words.skip_while(|&word| word != "--binary").nth(1);
-                if let Some(version) = version(start, done) {
-                    programs
-                        .entry((&test.target, binary))
-                        .or_default()
-                        .entry(version)
-                        .or_default()
-                        .insert(number);
-                }
-            }
-        }
-    }
-    // Versions that the same shards ran differ by their tests, not by their machines.
-    programs.retain(|_, versions| BTreeSet::from_iter(versions.values()).len() > 1);
-    let each = programs.into_iter().flat_map(|((target, _), versions)| {
-        versions.into_iter().map(|(version, shards)| ShardVersion {
-            target: target.clone(),
-            version,
-            shards,
-        })
+fn start(number: u64, dir: &MatrixDir) -> Start<'_> {
+    let versions = dir.results().filter_map(|(test, done)| {
+        // A matrix may ask for several releases.
+        let words = test.tries.iter().flatten().flat_map(|word| word.splitn(2, '='));
+        let program = words.skip_while(|&word| word != "--binary").nth(1);
+        let run = dir.runs().join(done.attempts.first()?.run.as_ref()?.file_name()?);
+        Some((&*test.target, program, target_version(&run)?))
     });
-    each.collect()
-}
-
-fn version(shard: &MatrixDir, done: &TestResult) -> Option<String> {
-    let run = shard
-        .runs()
-        .join(done.attempts.first()?.run.as_ref()?.file_name()?);
-    target_version(&run)
-}
-
-/// The version of the target in this run directory, if it can be compared between machines.
-pub(crate) fn target_version(run: &Path) -> Option<String> {
-    let verdict: serde_json::Value = files::read_json(&RunFile::Verdict.of(run)).ok()?;
-    // A definition that can't ask for the version has the path of its program there.
-    verdict["facts"][files::TARGET_VERSION]
-        .as_str()
-        .filter(|version| !Path::new(version).is_absolute())
-        .map(str::to_owned)
+    Start {
+        shard: number,
+        is_complete: is_complete(dir),
+        versions: versions.collect(),
+    }
 }
 
 /// Whether a shard has ended, and all tests that it ran are here.
@@ -207,10 +169,11 @@ fn numbered(shards: Vec<MatrixDir>) -> anyhow::Result<(BTreeMap<u64, Starts>, u6
     Ok((by_number, of))
 }
 
-/// The last result of a test. But a violation stands, even if the shard was started again and did not find it.
-fn result(starts: &[MatrixDir], test: usize) -> Option<(&MatrixDir, &TestResult)> {
-    let results = starts.iter().filter_map(|dir| Some((dir, dir.done.get(&test)?)));
-    results.max_by_key(|(_, done)| done.verdict == Verdict::Invalid)
+/// The results of a test, with the one that counts last. A violation stands, even if the shard was started again and did not find it.
+fn results(starts: &[MatrixDir], test: usize) -> Vec<(&MatrixDir, &TestResult)> {
+    let mut results = Vec::from_iter(starts.iter().filter_map(|dir| Some((dir, dir.done.get(&test)?))));
+    results.sort_by_key(|(_, done)| done.verdict == Verdict::Invalid);
+    results
 }
 
 /// Copies the runs of a test from its shard.
@@ -278,9 +241,9 @@ fn copy_sparse(from: &Path, to: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::matrix_run::directory::tests::matrix;
-    use crate::matrix_run::matrix_test::tests::{attempt, test};
-    use crate::matrix_run::summary::MatrixSummary;
+    use crate::results::matrix::summary::MatrixSummary;
+    use crate::results::matrix::tests::matrix;
+    use crate::results::test::tests::{attempt, test};
 
     /// A finished shard of two, with a canary and one test.
     fn shard(home: &Path, name: &str, number: u64, verdict: Verdict) -> MatrixDir {
@@ -306,7 +269,7 @@ mod tests {
             .unwrap();
         fs::create_dir(dir.runs().join("a")).unwrap();
         fs::write(dir.runs().join("a/report.html"), name).unwrap();
-        crate::matrix_run::write_reports(&dir, &MatrixSummary::of(&dir)).unwrap();
+        MatrixSummary::of(&dir).write(&dir).unwrap();
         dir
     }
 
@@ -333,6 +296,16 @@ mod tests {
         let run = merged.done[&3].attempts[0].run.as_ref().unwrap();
         let report = fs::read_to_string(merged.directory.join(run).join("report.html"));
         assert_eq!(report.unwrap(), "evicted");
+    }
+
+    #[test]
+    fn the_failed_runs_of_every_start_are_copied() {
+        let home = tempfile::tempdir().unwrap();
+        let shards = ["first", "second"].map(|name| shard(home.path(), name, 1, Verdict::Invalid));
+        let merged = merge(shards.into(), Vec::new(), &home.path().join("all")).unwrap();
+        let runs = fs::read_dir(merged.runs()).unwrap();
+        let reports = runs.map(|it| fs::read_to_string(it.unwrap().path().join("report.html")).unwrap());
+        assert_eq!(Vec::from_iter(BTreeSet::from_iter(reports)), ["first", "second"]);
     }
 
     #[test]
