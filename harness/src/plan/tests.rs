@@ -1,5 +1,6 @@
 //! Plans: what is refused, and what repeats them.
 
+mod earlier_release;
 mod options;
 mod reproduce;
 mod settings;
