@@ -29,7 +29,7 @@ use crate::cli;
 use crate::os::own_executable::{self, quoted, quoted_path};
 use crate::plan::{RunRequest, node_names};
 use crate::registry::target_and_fault_lookup::{self, Added};
-use crate::run::subprocess::{self, Outcome};
+use crate::run::subprocess::{self, FinishedRun};
 
 /// Prefixes each word of our command line among the arguments of a test program, which takes them for test names that match
 /// nothing.
@@ -176,7 +176,7 @@ impl Test {
         }
     }
 
-    fn start(&self) -> anyhow::Result<Outcome> {
+    fn start(&self) -> anyhow::Result<FinishedRun> {
         let program = std::env::current_exe().context("the test program can't be found")?;
         let test = std::thread::current();
         let test = test.name().filter(|name| *name != "main");
@@ -186,13 +186,9 @@ impl Test {
         let request = self.request()?;
         // Run through `/bin/sh`: another test that starts a process may briefly hold the new file open, and the kernel refuses
         // to execute a file that is open for writing.
-        let mut command = subprocess::ours(Command::new("/bin/sh"), &[starter.as_os_str()]);
-        command
-            .args(request.words())
-            .arg("--json")
-            .arg("--runs-dir")
-            .arg(folder.join("runs"));
-        let outcome: Outcome = subprocess::json(command, subprocess::request_timeout(&request))?;
+        let command = subprocess::ours(Command::new("/bin/sh"), &[starter.as_os_str()]);
+        let timeout = subprocess::request_timeout(&request);
+        let outcome = subprocess::run_program(command, &request.words(), timeout, &folder.join("runs"))?;
         if outcome.verdict == Verdict::HarnessFailure {
             bail!("{}", outcome.reason);
         }
@@ -285,7 +281,7 @@ fn exit_with(child: Pid) -> ! {
 /// the run.
 #[derive(Debug)]
 pub struct Run {
-    outcome: Outcome,
+    outcome: FinishedRun,
 }
 
 impl Run {
@@ -309,10 +305,7 @@ impl fmt::Display for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match partita_stored_run::load(self.directory()) {
             Ok(run) => f.write_str(&partita_reports::text(&run, WIDTH, false)),
-            Err(error) => {
-                let Outcome { reason, command, .. } = &self.outcome;
-                write!(f, "{reason}\n{command}\n{error}")
-            }
+            Err(error) => write!(f, "{}\n{}\n{error}", self.outcome.reason, self.outcome.command),
         }
     }
 }

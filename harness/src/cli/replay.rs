@@ -11,7 +11,7 @@ use crate::plan::Until;
 use crate::reproduce::fix::Fix;
 use crate::reproduce::replay::{Counts, Original, replay};
 use crate::reproduce::replay_until::replay_until;
-use crate::run::subprocess::Outcome;
+use crate::run::subprocess::FinishedRun;
 use crate::statistics::confidence;
 use crate::text::console::json_result;
 
@@ -40,7 +40,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         return stop_at(arguments, until);
     }
     let times = arguments.times;
-    let finished = |number, run: &Outcome| {
+    let finished = |number, run: &FinishedRun| {
         if !arguments.json {
             let findings = run.findings().join(", ");
             let why = if findings.is_empty() {
@@ -80,7 +80,7 @@ fn stop_at(arguments: &Arguments, until: Until) -> Result<Verdict, Failure> {
     Ok(Verdict::Valid)
 }
 
-fn worst(counts: &Counts, runs: &[Outcome]) -> Verdict {
+fn worst(counts: &Counts, runs: &[FinishedRun]) -> Verdict {
     let worst = runs
         .iter()
         .map(|run| run.verdict)
@@ -125,7 +125,7 @@ fn text_of_fix(fix: &Fix, runs: u64) -> String {
         .collect()
 }
 
-fn json(original: Option<&Original>, counts: &Counts, runs: &[Outcome]) -> serde_json::Value {
+fn json(original: Option<&Original>, counts: &Counts, runs: &[FinishedRun]) -> serde_json::Value {
     let worst = worst(counts, runs);
     let each = runs.iter().map(|run| {
         json!({"verdict": run.verdict, "reason": run.reason, "findings": run.findings(), "run_dir": run.run_dir})
@@ -198,11 +198,13 @@ mod tests {
             "replayed-text",
             text(Some(&original), &counts) + &text(None, &counts)
         );
-        let broken = Outcome {
-            verdict: Verdict::HarnessFailure,
-            reason: "no network".into(),
+        let broken = FinishedRun {
             run_dir: "runs/a".into(),
-            ..Outcome::default()
+            summary: partita_stored_run::Summary {
+                verdict: Verdict::HarnessFailure,
+                reason: "no network".into(),
+                ..Default::default()
+            },
         };
         let none = Counts::default();
         let again = json(Some(&original), &none, std::slice::from_ref(&broken));

@@ -11,17 +11,17 @@ use partita_nemesis::sandbox::{self, EnterError};
 use partita_stored_run::cause::SMALL_PLAN;
 use partita_stored_run::{RunFile, SHRUNK_PLAN, Summary};
 
-use super::{Failure, config_file, last_run, say, terminal};
+use super::{Failure, config_file, last_run, run_options, say, terminal};
 use crate::judge::evidence::Identity;
 use crate::judge::gossip_stats::Figures;
 use crate::maelstrom::store::Store;
 use crate::os::files;
-use crate::plan::{Plan, RunRequest, Until};
+use crate::plan::{Plan, RunRequest};
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::cluster::setup::RunContext;
 use crate::run::directory::Location;
+use crate::run::job::{Job, Source};
 use crate::run::{controller, phases};
-use crate::search::hunt::saved_state::Corpus;
 
 /// Arguments of `run`: the options that affect the run, and where and how its results appear.
 #[derive(clap::Args)]
@@ -40,39 +40,9 @@ pub(super) struct Arguments {
     /// Keep the nodes' data after a valid run, too
     #[arg(long)]
     keep_data: bool,
-    /// (internal) Use what earlier runs have learnt, from this `corpus.json`
-    #[arg(long, hide = true, requires = "plan")]
-    corpus: Option<PathBuf>,
-    /// (internal) Draw faults after the steps of nodes
-    #[arg(long, hide = true, requires = "plan")]
-    guided: bool,
-    /// (internal) In virtual time, stop there
-    #[arg(long, hide = true, requires = "plan")]
-    until: Option<Until>,
-    /// (internal) Don't run again after a violation
+    /// (internal) The job that another command has for this run, or - to read it from standard input
     #[arg(long, hide = true)]
-    once: bool,
-    /// (internal) This repeats a violation that counts, so real time need not confirm it
-    #[arg(long, hide = true)]
-    confirmed: bool,
-    /// (internal) How an error ends that has outlasted the recovery limit in the run that is being shrunk
-    #[arg(long, hide = true)]
-    lasting_error: Option<String>,
-    /// (internal) Wait only briefly for work that stands still, as this is a try of shrinking
-    #[arg(long, hide = true)]
-    impatient: bool,
-    /// (internal) Be the control of another run: ask only one node, and record the calls
-    #[arg(long, hide = true, requires = "plan")]
-    control: bool,
-    /// (internal) Be the controller of the run in this directory, whose supervisor has started this process
-    #[arg(long, hide = true)]
-    supervised: Option<PathBuf>,
-    /// (internal) Write no report; `partita report` still can
-    #[arg(long, hide = true, requires = "json")]
-    no_report: bool,
-    /// (internal) The name of the run directory
-    #[arg(long, hide = true)]
-    run_name: Option<String>,
+    job: Option<String>,
     /// Show no progress
     #[arg(long, short)]
     quiet: bool,
@@ -84,53 +54,48 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
             "--runs-dir must be valid UTF-8, as it is passed to the nodes"
         )));
     }
-    if let Some(directory) = arguments.supervised {
-        start_logging();
-        return controller::main(directory, arguments.impatient, arguments.quiet)
-            .map(|()| Verdict::HarnessFailure);
-    }
-    let mut plan = match &arguments.plan {
-        Some(path) => Plan::read_for_run(path)?,
-        None => Plan::for_run(arguments.request)?,
-    };
-    if arguments.guided {
-        plan = plan.guided().map_err(Failure::Usage)?;
-    }
-    if let Some(corpus) = &arguments.corpus {
-        let corpus: Corpus = crate::os::files::read_json(corpus)?;
-        plan.election_ms = corpus.effort.election_ms();
-        plan.continue_search(corpus.crash_points);
-    }
-    (plan.until, plan.lasting_error) = (arguments.until, arguments.lasting_error);
-    plan.is_impatient = arguments.impatient;
-    plan.is_control = arguments.control;
-    if let Some(path) = &arguments.plan {
-        let small = std::fs::read(path.with_file_name(SMALL_PLAN));
-        plan.is_shrunk = small.is_ok_and(|small| std::fs::read(path).is_ok_and(|it| it == small));
-        let (here, is_quiet) = (
-            std::env::current_dir().unwrap_or_default(),
-            arguments.quiet || arguments.json,
-        );
-        let is_elsewhere = |it: &PathBuf| !it.starts_with(&here) && !here.starts_with(it) && !is_quiet;
-        if let Some(folder) = plan.folder_of_definition().filter(is_elsewhere) {
-            say(&format!(
-                "warning: this plan tests the system in `{}`, outside the working directory",
-                folder.display()
-            ));
+    let job = arguments.job.as_deref().map(Job::read).transpose();
+    let job = job.map_err(Failure::Usage)?.unwrap_or_default();
+    let quiet = arguments.quiet || arguments.json;
+    let plan = match (&job.source, &arguments.plan) {
+        (Source::Arguments, None) => Plan::for_run(arguments.request)?,
+        (Source::Arguments, Some(file)) | (Source::PlanFile(file), _) => read_plan(file, quiet)?,
+        (Source::Request(words), _) => {
+            Plan::for_run(run_options::parse_command(words).map_err(Failure::Usage)?)?
         }
-    }
+        (Source::Plan(request), _) => Plan::given_for_run(RunRequest::clone(request))?,
+        (Source::Supervisor(directory), _) => {
+            start_logging();
+            return controller::main(directory, &job, quiet).map(|()| Verdict::HarnessFailure);
+        }
+    };
     let results = Results {
         runs_dir: &arguments.runs_dir,
         json: arguments.json,
         quiet: arguments.quiet,
-        keep_data: arguments.keep_data,
-        once: arguments.once,
-        is_confirmed: arguments.confirmed,
-        no_report: arguments.no_report,
-        name: arguments.run_name.as_deref(),
+        keep_data: arguments.keep_data || job.keep_data,
+        once: job.once,
+        is_confirmed: job.is_confirmed,
+        no_report: job.no_report,
+        name: job.name.as_deref(),
         store: None,
     };
-    perform(&plan, &results)
+    perform(&job.applied_to(plan).map_err(Failure::Usage)?, &results)
+}
+
+fn read_plan(file: &Path, quiet: bool) -> Result<Plan, Failure> {
+    let mut plan = Plan::read_for_run(file)?;
+    let small = std::fs::read(file.with_file_name(SMALL_PLAN));
+    plan.is_shrunk = small.is_ok_and(|small| std::fs::read(file).is_ok_and(|it| it == small));
+    let here = std::env::current_dir().unwrap_or_default();
+    let is_elsewhere = |it: &PathBuf| !it.starts_with(&here) && !here.starts_with(it) && !quiet;
+    if let Some(folder) = plan.folder_of_definition().filter(is_elsewhere) {
+        say(&format!(
+            "warning: this plan tests the system in `{}`, outside the working directory",
+            folder.display()
+        ));
+    }
+    Ok(plan)
 }
 
 /// Makes room for a connection from each client to each node, on top of the usual limit. If the hard limit is too low, the call that

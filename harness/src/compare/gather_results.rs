@@ -144,7 +144,7 @@ impl Sides {
                 }
                 let run = format!("{} with seed {seed}", side.name);
                 let timeout = subprocess::run_timeout(plan);
-                match subprocess::run_program(program, &words, timeout, &self.runs_dir, &|| false) {
+                match subprocess::run_program(program, &words, timeout, &self.runs_dir) {
                     Ok(outcome) => {
                         if let Err(error) = side.add_run(&format!("seed {seed}"), &outcome) {
                             warn(&format!("can't measure {run}: {error:#}"));

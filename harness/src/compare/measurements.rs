@@ -59,7 +59,7 @@ impl Side {
     }
 
     /// Adds a run that has just ended. `key` is its seed.
-    pub(crate) fn add_run(&mut self, key: &str, outcome: &subprocess::Outcome) -> anyhow::Result<()> {
+    pub(crate) fn add_run(&mut self, key: &str, outcome: &subprocess::FinishedRun) -> anyhow::Result<()> {
         self.judged(outcome.verdict);
         // It may have broken before it had a history.
         if outcome.verdict == Verdict::HarnessFailure {
@@ -225,10 +225,8 @@ mod tests {
     #[test]
     fn a_broken_run_is_no_trial_and_needs_no_history() {
         let mut side = Side::new("a");
-        let broken = subprocess::Outcome {
-            verdict: Verdict::HarnessFailure,
-            ..subprocess::Outcome::default()
-        };
+        let mut broken = subprocess::FinishedRun::default();
+        broken.summary.verdict = Verdict::HarnessFailure;
         side.add_run("seed 1", &broken).unwrap();
         side.judged(Verdict::HarnessFailure);
         for verdict in [

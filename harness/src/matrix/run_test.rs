@@ -12,7 +12,7 @@ use crate::reproduce::confirmation::failed_start;
 use crate::reproduce::shrink::triage::{Triage, at_sight};
 use crate::results::test::{Attempt, Kind, MatrixTest, TestResult};
 use crate::run::directory;
-use crate::run::subprocess::{self, Outcome};
+use crate::run::subprocess::{self, FinishedRun};
 use crate::text::units;
 use crate::triage::known;
 use crate::verdict::EndReason;
@@ -148,10 +148,13 @@ pub(super) fn with_crashes_at_start(
             continue;
         };
         let plan = Plan::of_run(&run, target)?;
-        let outcome = Outcome::default().with_verdict(failed_start::count(&run, &plan)?);
+        let outcome = FinishedRun {
+            summary: failed_start::count(&run, &plan)?,
+            run_dir: run.clone(),
+        };
         attempt.cases = at_sight(&plan, &run, &known::read(&known::file(target))?)?;
         (attempt.findings, attempt.verdict, attempt.reason) =
-            (outcome.findings(), outcome.verdict, outcome.reason);
+            (outcome.findings(), outcome.verdict, outcome.summary.reason);
     }
     Ok((attempts != done.attempts).then(|| TestResult {
         unfinished: done.unfinished,
@@ -205,7 +208,7 @@ fn run(
 ) -> anyhow::Result<Option<Attempt>> {
     let outcome = subprocess::run_words(words, timeout, runs)?;
     // A violation found before the interruption counts.
-    if outcome.ended == EndReason::Interrupted && outcome.verdict != Verdict::Invalid {
+    if outcome.end_reason() == EndReason::Interrupted && outcome.verdict != Verdict::Invalid {
         return Ok(None);
     }
     // The nodes' data is large, and useful only to find an unknown bug.
@@ -221,13 +224,13 @@ fn run(
         command: if outcome.command.is_empty() {
             command(words)
         } else {
-            outcome.command
+            outcome.command.clone()
         },
         run: name.map(|name| Path::new("runs").join(name)),
-        reason: outcome.reason,
+        reason: outcome.reason.clone(),
         ok_per_second: outcome.rate.ok,
-        operations: outcome.ops,
-        faults: outcome.faults,
+        operations: outcome.summary.operations,
+        faults: outcome.summary.faults,
         seeds: 0,
         cases: Vec::new(),
     }))

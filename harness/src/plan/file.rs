@@ -180,16 +180,19 @@ impl Plan {
 
     /// Like [`Plan::read`], for a run in this process: it starts the agents on the hosts, if there are any.
     pub(crate) fn read_for_run(path: &Path) -> Result<Plan, Failure> {
-        let read = || {
-            let plan = RunRequest::read(path)
-                .and_then(Plan::resolve)
-                .map_err(Failure::Usage)?;
-            plan.with_agents()?.with_given_faults().map_err(Failure::Usage)
-        };
-        read().map_err(|failure| match failure {
-            Failure::Usage(error) => Failure::Usage(error.context(format!("`{}`", path.display()))),
-            failure => failure,
-        })
+        let request = RunRequest::read(path).map_err(Failure::Usage);
+        request
+            .and_then(Plan::given_for_run)
+            .map_err(|failure| match failure {
+                Failure::Usage(error) => Failure::Usage(error.context(format!("`{}`", path.display()))),
+                failure => failure,
+            })
+    }
+
+    /// Like [`Plan::of`], for a run in this process.
+    pub(crate) fn given_for_run(request: RunRequest) -> Result<Plan, Failure> {
+        let plan = Plan::resolve(request).map_err(Failure::Usage)?;
+        plan.with_agents()?.with_given_faults().map_err(Failure::Usage)
     }
 
     /// A plan with the faults that are in this request. They need not be those that the seed draws, but the command line

@@ -16,6 +16,7 @@ use crate::judge::violations;
 use crate::os::files;
 use crate::plan::{Plan, RunRequest};
 use crate::run::directory::node_directory;
+use crate::run::job::{Job, Source};
 use crate::run::subprocess;
 use crate::run::virtual_time::environment::Environment;
 use crate::run::virtual_time::timed_logs::{self, LogLine};
@@ -92,10 +93,10 @@ pub(super) fn run_in_real_time(
             }
         }
         let real = Plan::of(request)?;
-        let outcome = subprocess::run(&real, &folder, &[], Duration::MAX, is_cancelled)?;
+        let outcome = subprocess::run(&real, &folder, Job::default(), Duration::MAX, is_cancelled)?;
         anyhow::ensure!(!is_cancelled(), "it was interrupted");
         anyhow::ensure!(outcome.verdict != Verdict::HarnessFailure, "{}", outcome.reason);
-        let is_same = violations::is_repeated((run, first), (&outcome.run_dir, &summary(&outcome.run_dir)?));
+        let is_same = violations::is_repeated((run, first), (&outcome.run_dir, &outcome.summary));
         Ok((outcome, is_same))
     };
     let ran = ran();
@@ -125,25 +126,18 @@ pub(super) fn run_in_real_time(
     (text, is_confirmed)
 }
 
-fn summary(run: &Path) -> anyhow::Result<Summary> {
-    files::read_json(&RunFile::Verdict.of(run))
-}
-
 /// Runs the plan of a run that has failed once more, and says whether that went the same way.
 pub(super) fn run_again(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool) -> String {
-    let (folder, file) = (run.join(FOLDER), RunFile::Plan.of(run));
+    let folder = run.join(FOLDER);
+    let job = Job {
+        source: Source::PlanFile(RunFile::Plan.of(run)),
+        once: true,
+        is_confirmed: true,
+        keep_data: true,
+        ..Job::default()
+    };
     let again = || -> anyhow::Result<PathBuf> {
-        let words = [
-            "run".as_ref(),
-            "--once".as_ref(),
-            "--confirmed".as_ref(),
-            "--keep-data".as_ref(),
-            "--plan".as_ref(),
-            file.as_os_str(),
-        ];
-
-        let (program, timeout) = (subprocess::partita()?, subprocess::run_timeout(plan));
-        let second = subprocess::run_program(program, &words, timeout, &folder, is_cancelled)?;
+        let second = subprocess::run_job(&job, subprocess::run_timeout(plan), &folder, is_cancelled)?;
         anyhow::ensure!(!is_cancelled(), "it was interrupted");
         anyhow::ensure!(second.verdict != Verdict::HarnessFailure, "{}", second.reason);
         Ok(second.run_dir)
@@ -199,7 +193,7 @@ pub(crate) fn what_was_compared(run: &Path, plan: &Plan) -> &'static str {
 /// # Errors
 /// When their files can't be read.
 pub(crate) fn parting(first: &Path, second: &Path) -> anyhow::Result<Option<Parting>> {
-    let summary = summary(first)?;
+    let summary: Summary = files::read_json(&RunFile::Verdict.of(first))?;
     let zero = summary.time_zero_us.unwrap_or_default();
     let mut partings = Vec::new();
     for node in &summary.nodes {

@@ -15,7 +15,7 @@ use crate::plan::Plan;
 use crate::run::cluster::program_fingerprints::sum;
 use crate::run::finish::used_files::{self, UsedFiles};
 use crate::run::observe::hits;
-use crate::run::subprocess::Outcome;
+use crate::run::subprocess::FinishedRun;
 use crate::run::virtual_time::environment::Environment;
 
 /// How many seeds are tried unless the user says so, in real and in virtual time.
@@ -81,7 +81,7 @@ impl Fix {
         }
     }
 
-    pub(super) fn count(&mut self, run: &Outcome) {
+    pub(super) fn count(&mut self, run: &FinishedRun) {
         let faults = hits::faults(&run.run_dir);
         let took = |id: &u64| {
             faults

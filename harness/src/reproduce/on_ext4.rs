@@ -12,6 +12,7 @@ use partita_stored_run::{RunFile, Summary};
 use crate::judge::violations;
 use crate::os::files;
 use crate::plan::Plan;
+use crate::run::job::Job;
 use crate::run::subprocess;
 
 /// The fact that says so.
@@ -32,8 +33,7 @@ pub(super) fn confirm(run: &Path, is_cancelled: &dyn Fn() -> bool) -> String {
 }
 
 fn try_it(run: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow::Result<String> {
-    let summary = |run: &Path| files::read_json::<Summary>(&RunFile::Verdict.of(run));
-    let first = summary(run)?;
+    let first: Summary = files::read_json(&RunFile::Verdict.of(run))?;
     ensure!(
         first.duration_ms <= DURATION_MAX_MS,
         "the run is too long to repeat; shrink it, and run the small plan"
@@ -51,12 +51,11 @@ fn try_it(run: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow::Result<String>
             "the plan does not list the faults that struck"
         );
         ensure!(!is_cancelled(), "it was interrupted");
-        let outcome = subprocess::run(&plan, &folder, &[], Duration::MAX, is_cancelled)?;
+        let outcome = subprocess::run(&plan, &folder, Job::default(), Duration::MAX, is_cancelled)?;
         ensure!(!is_cancelled(), "it was interrupted");
         ensure!(outcome.verdict != Verdict::HarnessFailure, "{}", outcome.reason);
         if outcome.verdict == Verdict::Invalid {
-            let is_same =
-                violations::is_repeated((run, &first), (&outcome.run_dir, &summary(&outcome.run_dir)?));
+            let is_same = violations::is_repeated((run, &first), (&outcome.run_dir, &outcome.summary));
             let what = if is_same {
                 "this kind of violation too"
             } else {

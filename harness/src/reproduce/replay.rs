@@ -1,7 +1,6 @@
 //! Runs the plan of a run again, and counts how often its result is reproduced.
 
-use std::ffi::OsStr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_checker::Verdict;
@@ -13,7 +12,8 @@ use crate::plan::{Plan, RunRequest};
 use crate::reproduce::confirmation::failed_start;
 use crate::reproduce::exact_replay::{self, Parting};
 use crate::reproduce::fix::{self, Fix};
-use crate::run::subprocess::{self, Outcome};
+use crate::run::job::{Job, Source};
+use crate::run::subprocess::{self, FinishedRun};
 use crate::verdict::failure::{Failure, usage};
 
 /// The result to reproduce.
@@ -64,8 +64,8 @@ pub(crate) fn replay(
     run: &Path,
     times: Option<u64>,
     runs_dir: &Path,
-    finished: &dyn Fn(u64, &Outcome),
-) -> Result<(Option<Original>, Counts, Vec<Outcome>), Failure> {
+    finished: &dyn Fn(u64, &FinishedRun),
+) -> Result<(Option<Original>, Counts, Vec<FinishedRun>), Failure> {
     // `latest` will soon point to another run.
     let run = run.canonicalize().with_context(|| format!("`{}`", run.display()));
     let run = run.map_err(Failure::Usage)?;
@@ -86,16 +86,15 @@ pub(crate) fn replay(
     let plan = Plan::read(&file).map_err(Failure::Usage)?;
     subprocess::use_environment_of(&run).map_err(Failure::Usage)?;
     let original = Original::read(&run).map_err(Failure::Usage)?;
-    let mut words = vec![
-        "run".as_ref(),
-        "--once".as_ref(),
-        "--plan".as_ref(),
-        file.as_os_str(),
-    ];
-    // Each is compared with the original instead, for which its messages must stay.
-    words.extend(plan.virtual_time.then_some(OsStr::new("--keep-data")));
     let was_invalid = original.as_ref().is_some_and(|it| it.verdict == Verdict::Invalid);
-    words.extend(was_invalid.then_some(OsStr::new("--confirmed")));
+    let job = Job {
+        source: Source::PlanFile(file),
+        once: true,
+        // Each is compared with the original instead, for which its messages must stay.
+        keep_data: plan.virtual_time,
+        is_confirmed: was_invalid,
+        ..Job::default()
+    };
     crate::plan::data_loss::check(&plan).map_err(Failure::Usage)?;
     let timeout = subprocess::run_timeout(&plan);
     let (mut counts, mut runs) = (Counts::default(), Vec::new());
@@ -103,39 +102,40 @@ pub(crate) fn replay(
     counts.fix = (was_invalid && !changed.is_empty()).then(|| Fix::new(&run, &plan, changed));
     for number in 1..=times.unwrap_or(u64::MAX) {
         let outcome = match counts.fix.is_some() && number > 1 {
-            false => subprocess::run_words(&words, timeout, runs_dir),
+            false => subprocess::run_job(&job, timeout, runs_dir, &|| false),
             true => {
                 let other = Plan::of(RunRequest {
                     seed: Some(plan.seed ^ (number << 16)),
                     ..plan.to_request()
                 })?;
-                subprocess::run(&other, runs_dir, &["--confirmed"], timeout, &|| false)
+                let job = Job {
+                    is_confirmed: true,
+                    ..Job::default()
+                };
+                subprocess::run(&other, runs_dir, job, timeout, &|| false)
             }
         };
         // The hunt that has found a crash at the start has seen the target start.
         let outcome = outcome.and_then(|it| {
             match was_invalid && !failed_start::has_started(&run) && failed_start::is_crash(&it.run_dir) {
-                true => failed_start::count(&it.run_dir, &plan).map(|now| it.with_verdict(now)),
+                true => failed_start::count(&it.run_dir, &plan).map(|summary| FinishedRun { summary, ..it }),
                 false => Ok(it),
             }
         });
-        let outcome = outcome.unwrap_or_else(|error| Outcome {
-            verdict: Verdict::HarnessFailure,
-            reason: format!("{error:#}"),
-            ..Outcome::default()
+        let outcome = outcome.unwrap_or_else(|error| FinishedRun {
+            run_dir: PathBuf::new(),
+            summary: Summary {
+                verdict: Verdict::HarnessFailure,
+                reason: format!("{error:#}"),
+                ..Summary::default()
+            },
         });
         let is_trial = outcome.verdict != Verdict::HarnessFailure;
         counts.trials += u64::from(is_trial);
         if let Some(original) = &original {
             counts.same_verdict += u64::from(is_trial && original.verdict == outcome.verdict);
             // A run whose verdict is withheld has anomalies too.
-            let names = Vec::from_iter(
-                outcome
-                    .anomalies
-                    .iter()
-                    .filter(|_| is_trial)
-                    .map(|it| it.name.clone()),
-            );
+            let names = Vec::from_iter(outcome.anomalies().filter(|_| is_trial).map(|it| it.name.clone()));
             counts.same_anomaly += u64::from(original.comes_again_in(&names));
             if plan.virtual_time && is_trial && (counts.fix.is_none() || number == 1) {
                 counts

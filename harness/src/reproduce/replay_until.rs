@@ -1,20 +1,19 @@
 //! Repeats a run in virtual time up to a moment, and gathers what happened just before it. Times are microseconds since the load began.
 
-use std::ffi::OsStr;
 use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_history::{FaultOutcome, FaultPhase, History, Operation, Outcome, clock, counted};
+use partita_stored_run::RunFile;
 use partita_stored_run::hit::{Hit, Message, What};
-use partita_stored_run::{RunFile, Summary};
 
-use crate::os::files;
 use crate::plan::{Plan, Until};
 use crate::reproduce::exact_replay;
 use crate::run::finish::message_diagram;
+use crate::run::job::{Job, Source};
 use crate::run::observe::hits;
-use crate::run::subprocess;
+use crate::run::subprocess::{self, FinishedRun};
 use crate::run::virtual_time::timed_logs;
 use crate::verdict::EndReason;
 use crate::verdict::failure::{Failure, usage};
@@ -61,25 +60,29 @@ pub(crate) fn replay_until(run: &Path, until: Until, runs_dir: &Path) -> Result<
         ));
     }
     subprocess::use_environment_of(run).map_err(Failure::Usage)?;
-    let option = format!("--until={until}");
-    let mut words = Vec::from(["run", "--once", "--keep-data", &option, "--plan"].map(OsStr::new));
-    words.push(file.as_os_str());
-    let outcome = subprocess::run_words(&words, subprocess::run_timeout(&plan), runs_dir)?;
+    let job = Job {
+        source: Source::PlanFile(file),
+        once: true,
+        keep_data: true,
+        until: Some(until),
+        ..Job::default()
+    };
+    let outcome = subprocess::run_job(&job, subprocess::run_timeout(&plan), runs_dir, &|| false)?;
     if outcome.verdict == partita_checker::Verdict::HarnessFailure {
-        return Err(anyhow::anyhow!(outcome.reason).into());
+        return Err(anyhow::anyhow!(outcome.summary.reason).into());
     }
-    if outcome.ended != EndReason::Interrupted {
+    if outcome.end_reason() != EndReason::Interrupted {
         let nodes = outcome.run_dir.join("nodes");
         return Err(usage!(
             "the run ends before {until}; its logs are in {}",
             nodes.display()
         ));
     }
-    Ok(gather(outcome.run_dir, &original, &plan.nodes, until)?)
+    Ok(gather(outcome, &original, &plan.nodes, until)?)
 }
 
-fn gather(run_dir: PathBuf, original: &Path, nodes: &[String], until: Until) -> anyhow::Result<Stopped> {
-    let summary: Summary = files::read_json(&RunFile::Verdict.of(&run_dir))?;
+fn gather(stopped: FinishedRun, original: &Path, nodes: &[String], until: Until) -> anyhow::Result<Stopped> {
+    let FinishedRun { run_dir, summary } = stopped;
     let history = partita_stored_run::history(&run_dir)?.unwrap_or_default();
     let mut events = messages(&run_dir, nodes)?;
     // If the load has not begun, times count from the first message.

@@ -15,6 +15,7 @@ use partita_stored_run::secrets::Secrets;
 use partita_stored_run::{FaultCount, Run};
 
 use super::clients::{CALLS, Calls};
+use super::job::Job;
 use super::subprocess;
 use crate::judge::circumstances::Circumstances;
 use crate::judge::cluster::forgotten_term;
@@ -222,17 +223,25 @@ impl Trial {
         );
         // A cluster that does not recover is given its time more than once.
         let time = facts.start_limit + 4 * facts.recovery_limit + Duration::from_millis(LOAD_MS);
-        let outcome = subprocess::run(&control, folder, &["--control"], time, is_cancelled)?;
-        let checks = Vec::from_iter(outcome.failed().filter(|&it| may_explain(it)));
+        let job = Job {
+            is_control: true,
+            ..Job::default()
+        };
+        let outcome = subprocess::run(&control, folder, job, time, is_cancelled)?;
+        let checks = Vec::from_iter(
+            outcome
+                .checks_with(Verdict::Invalid)
+                .filter(|&it| may_explain(it)),
+        );
         // A failed assertion, for example, casts no doubt on the definition, but is no pass either.
         let has_other_violation = outcome.verdict == Verdict::Invalid && checks.is_empty();
         if has_other_violation || [Verdict::HarnessFailure, Verdict::Unknown].contains(&outcome.verdict) {
-            return Ok(Ending::Open(outcome.reason));
+            return Ok(Ending::Open(outcome.summary.reason));
         }
         let of_trace = outcome
             .checks
             .iter()
-            .find(|it| facts.writes_trace && it.checker == CheckKind::Consensus);
+            .find(|it| facts.writes_trace && CheckKind::of(it) == CheckKind::Consensus);
         if let Some(unread) = of_trace.filter(|it| it.verdict == Verdict::NotExercised) {
             let (checks, shown) = (vec![CheckKind::Consensus], unread.reason.clone());
             return Ok(Ending::Failed(Failed {
@@ -256,7 +265,9 @@ impl Trial {
                     .is_some_and(|it: &FaultCount| it.took > 0)
             };
             return Ok(match self.fault.is_none_or(|it| took(it.0)) {
-                true if outcome.ops.values().all(|it| it.ok == 0) => Ending::Open(outcome.reason.clone()),
+                true if outcome.operations.values().all(|it| it.ok == 0) => {
+                    Ending::Open(outcome.reason.clone())
+                }
                 true => {
                     let doubted = Circumstances::read(&outcome.run_dir)?
                         .doubtful_steps
@@ -264,7 +275,9 @@ impl Trial {
                     let doubted = String::from_iter(doubted.map(|it| format!("; but {it}")));
                     Ending::Passed(of_trace.map(|it| it.reason.clone() + &doubted))
                 }
-                false => Ending::Open(why_no_effect(&outcome.run_dir).unwrap_or(outcome.reason)),
+                false => {
+                    Ending::Open(why_no_effect(&outcome.run_dir).unwrap_or_else(|| outcome.reason.clone()))
+                }
             });
         }
         let run = partita_stored_run::load(&outcome.run_dir)?;

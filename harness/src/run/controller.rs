@@ -1,6 +1,6 @@
 //! The process that a [supervisor](super::clock::supervised) starts. It takes steps 2 to 5 of a run, and leaves the verdict to that.
 
-use std::path::PathBuf;
+use std::path::Path;
 
 use partita_stored_run::RunFile;
 
@@ -9,18 +9,18 @@ use super::cluster::program_fingerprints::Programs;
 use super::cluster::setup::RunContext;
 use super::cluster::startup;
 use super::finish::judging;
+use super::job::Job;
 use super::observe::seen::Seen;
 use super::phases::Test;
 use crate::plan::Plan;
 use crate::verdict::failure::Failure;
 
 /// Conducts the test of the run in this directory. It returns only if that fails to begin.
-pub(crate) fn main(directory: PathBuf, is_impatient: bool, quiet: bool) -> Result<(), Failure> {
-    let mut plan = Plan::read_for_run(&RunFile::Plan.of(&directory))?;
-    plan.is_impatient = is_impatient;
+pub(crate) fn main(directory: &Path, job: &Job, quiet: bool) -> Result<(), Failure> {
+    let plan = job.applied_to(Plan::read_for_run(&RunFile::Plan.of(directory))?)?;
     let programs = Programs::locate(&plan)?;
     partita_nemesis::virtual_servers::begin_test();
-    let run = RunContext::supervised(&plan, programs, directory, quiet)?;
+    let run = RunContext::supervised(&plan, programs, directory.to_owned(), quiet)?;
     let mut test = Test::default();
     let seen = run.runtime.block_on(control(&run, &mut test));
     Ok(supervised::hand_over(

@@ -12,8 +12,8 @@
 //! | [`virtual_time`] | what only the last two have, such as guided faults and timed logs |
 //! | [`directory`] | where the files of a run are |
 //!
-//! [`progress`] shows a run in the terminal. Commands that make many runs start each through [`subprocess`]. [`check_target`] is a
-//! short run without faults, for the command of that name.
+//! [`progress`] shows a run in the terminal. Commands that make many runs start each through [`subprocess`], with a [`job`].
+//! [`check_target`] is a short run without faults, for the command of that name.
 
 pub(crate) mod check_target;
 
@@ -24,6 +24,7 @@ pub(crate) mod control;
 pub(crate) mod controller;
 pub(crate) mod directory;
 pub(crate) mod finish;
+pub(crate) mod job;
 mod load;
 pub(crate) mod observe;
 pub(crate) mod phases;

@@ -1,9 +1,8 @@
 //! Starts runs as child processes: each needs its own namespaces, and one that crashes must not end the others.
 
-use std::collections::BTreeMap;
 use std::ffi::OsStr;
-use std::fs;
-use std::io::Read;
+use std::io::{Read, Write};
+use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
@@ -12,14 +11,15 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::{Pid, gettid};
-use partita_checker::{Analysis, Verdict};
+use nix::unistd::Pid;
+use partita_checker::{Anomaly, Verdict};
 use partita_kernel::child::Parent;
-use partita_stored_run::{FaultCount, Outcomes, Rate, Summary};
+use partita_stored_run::{RunFile, Summary};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
-use crate::os::own_executable;
+use super::job::{self, Job, Source};
+use crate::os::{files, own_executable};
 use crate::plan::{LONGEST_MS, Plan, RunRequest};
 use crate::run::recovery::settling;
 use crate::run::virtual_time::environment::Environment;
@@ -37,30 +37,19 @@ const POLL_EVERY: Duration = Duration::from_millis(100);
 /// How much of a child's standard error is quoted, in bytes.
 const STDERR_BYTES_MAX: usize = 4_000;
 
-/// The members that are needed from the output of `partita run --json`.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct Outcome {
-    pub(crate) verdict: Verdict,
-    pub(crate) reason: String,
-    pub(crate) anomalies: Vec<Anomaly>,
-    pub(crate) checks: Vec<Check>,
-    pub(crate) ended: EndReason,
-    pub(crate) duration_ms: u64,
-    pub(crate) ops: BTreeMap<String, Outcomes>,
-    pub(crate) rate: Rate,
-    pub(crate) faults: BTreeMap<String, FaultCount>,
+/// A run that a child has finished, with the verdict that it has stored.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FinishedRun {
     pub(crate) run_dir: PathBuf,
-    pub(crate) command: String,
-    pub(crate) facts: BTreeMap<String, String>,
+    pub(crate) summary: Summary,
 }
 
-/// The name of an anomaly, and what its check says of it.
-#[derive(Clone, Debug, Default, Deserialize)]
-pub(crate) struct Anomaly {
-    pub(crate) name: String,
-    #[serde(default)]
-    pub(crate) story: String,
+impl Deref for FinishedRun {
+    type Target = Summary;
+
+    fn deref(&self) -> &Summary {
+        &self.summary
+    }
 }
 
 /// The object that is printed instead of a result. Only it has this member.
@@ -70,54 +59,32 @@ struct Refused {
     _error: String,
 }
 
-/// The verdict of one check.
-#[derive(Clone, Debug, Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct Check {
-    pub(crate) checker: CheckKind,
-    pub(crate) verdict: Verdict,
-    pub(crate) reason: String,
-}
-
-impl Outcome {
-    /// The checks that found a violation.
-    pub(crate) fn failed(&self) -> impl Iterator<Item = CheckKind> {
-        let failed = self
-            .checks
-            .iter()
-            .filter(|check| check.verdict == Verdict::Invalid);
-        failed.map(|check| check.checker)
+impl FinishedRun {
+    pub(crate) fn end_reason(&self) -> EndReason {
+        self.ended.clone().into()
     }
 
-    /// With the verdict that its run has been given since.
-    pub(crate) fn with_verdict(self, summary: Summary) -> Outcome {
-        let check = |it: Analysis| Check {
-            checker: CheckKind::of(&it),
-            verdict: it.verdict,
-            reason: it.reason,
-        };
-        Outcome {
-            verdict: summary.verdict,
-            reason: summary.reason,
-            ended: summary.ended.into(),
-            checks: summary.checks.into_iter().map(check).collect(),
-            ..self
-        }
+    pub(crate) fn anomalies(&self) -> impl Iterator<Item = &Anomaly> {
+        self.checks.iter().flat_map(|check| &check.anomalies)
+    }
+
+    /// The checks that have this verdict.
+    pub(crate) fn checks_with(&self, verdict: Verdict) -> impl Iterator<Item = CheckKind> {
+        let checks = self.checks.iter().filter(move |check| check.verdict == verdict);
+        checks.map(CheckKind::of)
     }
 
     /// Whether a check of its history has given up, whatever the others have found.
     pub(crate) fn has_unjudged_history(&self) -> bool {
-        let of_history = [CheckKind::Linearizability, CheckKind::Other];
-        self.checks
-            .iter()
-            .any(|it| it.verdict == Verdict::Unknown && of_history.contains(&it.checker))
+        self.checks_with(Verdict::Unknown)
+            .any(|it| matches!(it, CheckKind::Linearizability | CheckKind::Other))
     }
 
     /// The name of its first anomaly, or else of the first check that failed.
     pub(crate) fn property(&self) -> String {
-        let anomaly = self.anomalies.first().map(|anomaly| anomaly.name.clone());
+        let anomaly = self.anomalies().next().map(|anomaly| anomaly.name.clone());
         anomaly
-            .or_else(|| Some(self.failed().next()?.name().to_owned()))
+            .or_else(|| Some(self.checks_with(Verdict::Invalid).next()?.name().to_owned()))
             .unwrap_or_default()
     }
 
@@ -126,9 +93,9 @@ impl Outcome {
         if self.verdict != Verdict::Invalid {
             return Vec::new();
         }
-        let names = self.anomalies.iter().map(|anomaly| anomaly.name.clone());
+        let names = self.anomalies().map(|anomaly| anomaly.name.clone());
         let by_nodes = self
-            .failed()
+            .checks_with(Verdict::Invalid)
             .filter_map(CheckKind::node_violation)
             .map(str::to_owned);
         let mut names: Vec<_> = names.chain(by_nodes).collect();
@@ -204,58 +171,80 @@ pub(crate) fn run_timeout(plan: &Plan) -> Duration {
         .saturating_add(Duration::from_millis(its_own))
 }
 
-/// Runs `partita run` as a child process and returns its result. `program` is [`partita`] or another build, and `words` is
-/// its command line. Once `is_cancelled` returns true, the run is interrupted.
+/// Runs a job in a child process. Once `is_cancelled` returns true, the run is interrupted.
 ///
 /// The calling thread must live as long as the run.
 ///
 /// # Errors
 /// When the run can't be started, or ends without a result.
-pub(crate) fn run_program(
-    mut program: Command,
-    words: &[impl AsRef<OsStr>],
+pub(crate) fn run_job(
+    job: &Job,
     timeout: Duration,
     runs_dir: &Path,
     is_cancelled: &dyn Fn() -> bool,
-) -> anyhow::Result<Outcome> {
-    program.args(words).args(["--json", "--quiet", "--runs-dir"]);
-    program.arg(runs_dir);
-    json_until(program, timeout, is_cancelled)
+) -> anyhow::Result<FinishedRun> {
+    let mut program = partita()?;
+    program.args(["run", "--job", job::ON_STDIN]);
+    finish(program, job.text()?, timeout, runs_dir, is_cancelled)
 }
 
-/// [`run_program`] with this program, to the end.
-pub(crate) fn run_words(
-    words: &[impl AsRef<OsStr>],
-    timeout: Duration,
-    runs_dir: &Path,
-) -> anyhow::Result<Outcome> {
-    run_program(partita()?, words, timeout, runs_dir, &|| false)
+/// [`run_job`] with a [request](Source::Request) and nothing else, to the end.
+pub(crate) fn run_words(words: &[String], timeout: Duration, runs_dir: &Path) -> anyhow::Result<FinishedRun> {
+    let job = Job {
+        source: Source::Request(words.to_vec()),
+        ..Job::default()
+    };
+    run_job(&job, timeout, runs_dir, &|| false)
 }
 
-/// [`run_program`] with this program, a plan, and more options. It is killed soon after `time`, unless it has faults to heal in a
-/// cluster that outlives it.
+/// [`run_job`] with this plan, and without the repeats of a violation. It is killed soon after `time`, unless it has faults to heal
+/// in a cluster that outlives it.
 pub(crate) fn run(
     plan: &Plan,
     runs_dir: &Path,
-    options: &[&str],
+    job: Job,
     time: Duration,
     is_cancelled: &dyn Fn() -> bool,
-) -> anyhow::Result<Outcome> {
-    let cannot = || format!("can't write to `{}`", runs_dir.display());
-    fs::create_dir_all(runs_dir).with_context(cannot)?;
-    // Another process or thread may use the same directory.
-    let file = runs_dir.join(format!(".candidate-{}.toml", gettid()));
-    fs::write(&file, toml::to_string(plan)?).with_context(cannot)?;
-    let mut words = vec!["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
-    // The caller repeats what it wants to.
-    words.extend(options.iter().chain(&["--once"]).map(OsStr::new));
+) -> anyhow::Result<FinishedRun> {
+    let job = Job {
+        source: Source::Plan(Box::new(plan.to_request())),
+        once: true,
+        ..job
+    };
     let timeout = match plan.placement.is_attached() {
         true => run_timeout(plan),
         false => run_timeout(plan).min(time.saturating_add(GRACE)),
     };
-    let outcome = run_program(partita()?, &words, timeout, runs_dir, is_cancelled);
-    fs::remove_file(&file).with_context(cannot)?;
-    outcome
+    run_job(&job, timeout, runs_dir, is_cancelled)
+}
+
+/// Like [`run_words`] with a program that may be another build of Partita. That can't read our jobs, so it gets only documented options.
+pub(crate) fn run_program(
+    mut program: Command,
+    words: &[String],
+    timeout: Duration,
+    runs_dir: &Path,
+) -> anyhow::Result<FinishedRun> {
+    program.args(words);
+    finish(program, String::new(), timeout, runs_dir, &|| false)
+}
+
+/// Starts a command line of `partita run`, and reads the verdict that the run has stored.
+fn finish(
+    mut program: Command,
+    input: String,
+    timeout: Duration,
+    runs_dir: &Path,
+    is_cancelled: &dyn Fn() -> bool,
+) -> anyhow::Result<FinishedRun> {
+    #[derive(Deserialize)]
+    struct Printed {
+        run_dir: PathBuf,
+    }
+    program.args(["--json", "--quiet", "--runs-dir"]).arg(runs_dir);
+    let Printed { run_dir } = json_until(program, input, timeout, is_cancelled)?;
+    let summary = files::read_json(&RunFile::Verdict.of(&run_dir))?;
+    Ok(FinishedRun { run_dir, summary })
 }
 
 /// Runs a command that prints one JSON object. The calling thread must live as long as the child, which would end
@@ -265,22 +254,26 @@ pub(crate) fn run(
 /// When it can't be started, times out (it is then killed), or prints anything else. The error quotes its standard
 /// error.
 pub(crate) fn json<T: DeserializeOwned>(command: Command, timeout: Duration) -> anyhow::Result<T> {
-    json_until(command, timeout, &|| false)
+    json_until(command, String::new(), timeout, &|| false)
 }
 
-/// Like [`json`], but interrupts the command once `is_cancelled` returns true. It then heals its faults and ends, as
-/// after Ctrl-C.
+/// Like [`json`], but gives the command this standard input, and interrupts it once `is_cancelled` returns true. It then heals its
+/// faults and ends, as after Ctrl-C.
 fn json_until<T: DeserializeOwned>(
     mut command: Command,
+    input: String,
     timeout: Duration,
     is_cancelled: &dyn Fn() -> bool,
 ) -> anyhow::Result<T> {
     let mut child = command
-        .stdin(Stdio::null())
+        .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn()
         .context("the run can't be started")?;
+    let stdin = child.stdin.take();
+    // A child that has not read all of it has failed, and its own error says why.
+    std::thread::spawn(move || stdin.map(|mut pipe| pipe.write_all(input.as_bytes())));
     let (done, results) = channel();
     let pipes: [Option<Box<dyn Read + Send>>; 2] = [
         child.stdout.take().map(|pipe| Box::new(pipe) as _),
@@ -352,7 +345,32 @@ mod tests {
         let mut command = Command::new("sh");
         command.args(["-c", script]).current_dir(folder.path());
         let is_ready = || folder.path().join("ready").exists();
-        assert_eq!(json_until::<u32>(command, OVERHEAD, &is_ready).unwrap(), 1);
+        assert_eq!(
+            json_until::<u32>(command, String::new(), OVERHEAD, &is_ready).unwrap(),
+            1
+        );
+    }
+
+    #[test]
+    fn input_that_is_larger_than_a_pipe_arrives_whole_and_need_not_be_read() {
+        let given = |script: &str| {
+            let mut command = Command::new("sh");
+            command.args(["-c", script]);
+            json_until::<u32>(command, "x".repeat(1 << 20), OVERHEAD, &|| false)
+        };
+        assert_eq!(given("wc -c").unwrap(), 1 << 20);
+        let error = given("echo refused >&2; exit 3").unwrap_err();
+        assert_eq!(error.to_string(), "exit status: 3: refused");
+    }
+
+    #[test]
+    fn a_run_whose_verdict_was_not_stored_has_no_result() {
+        let runs = tempfile::tempdir().unwrap();
+        let mut build = Command::new("sh");
+        build.args(["-c", r#"echo "{\"verdict\": \"valid\", \"run_dir\": \"$4\"}""#]);
+        let error = run_program(build, &["run".into()], OVERHEAD, runs.path()).unwrap_err();
+        let file = RunFile::Verdict.of(runs.path());
+        assert!(format!("{error:#}").contains(file.to_str().unwrap()), "{error:#}");
     }
 
     #[test]

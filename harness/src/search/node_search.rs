@@ -18,7 +18,8 @@ use crate::judge::remarks;
 use crate::os::files;
 use crate::os::jobs::keep_to_processor;
 use crate::plan::Plan;
-use crate::run::subprocess::{self, Outcome};
+use crate::run::job::{Job, Source};
+use crate::run::subprocess::{self, FinishedRun};
 use crate::text::units::counted;
 use crate::verdict::CheckKind;
 
@@ -37,7 +38,7 @@ pub(crate) struct NodeSearch<'a> {
 
 /// The result of a seed, and its plan with the faults as they were carried out.
 pub(crate) struct Tried {
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: FinishedRun,
     plan: String,
 }
 
@@ -57,7 +58,7 @@ pub(crate) struct Totals {
     /// What runs have noticed about the nodes beside their verdicts, such as a panic.
     pub(crate) remarks: Sayings,
     /// One seed, as it went when it was run again for its report.
-    pub(crate) kept: Option<(u64, Outcome)>,
+    pub(crate) kept: Option<(u64, FinishedRun)>,
     /// What has gone wrong after a violation.
     error: Option<String>,
 }
@@ -134,19 +135,12 @@ impl NodeSearch<'_> {
 
     fn try_seed(&self, seed: u64, scratch: &Path) -> anyhow::Result<Tried> {
         let plan = (self.plan)(seed)?;
-        let options = Vec::from_iter(
-            self.is_guided
-                .then_some("--guided")
-                .into_iter()
-                .chain(["--no-report"]),
-        );
-        let outcome = subprocess::run(
-            &plan,
-            scratch,
-            &options,
-            Duration::MAX,
-            self.driver.is_interrupted,
-        )?;
+        let job = Job {
+            is_guided: self.is_guided,
+            no_report: true,
+            ..Job::default()
+        };
+        let outcome = subprocess::run(&plan, scratch, job, Duration::MAX, self.driver.is_interrupted)?;
         ensure!(outcome.verdict != Verdict::HarnessFailure, "{}", outcome.reason);
         let (run, plan) = (
             &outcome.run_dir,
@@ -171,14 +165,13 @@ impl NodeSearch<'_> {
         };
         let file = RunFile::Plan.of(scratch);
         files::save(&file, &tried.plan)?;
-        let mut words = vec!["run".as_ref(), "--plan".as_ref(), file.as_os_str()];
-        words.extend(
-            self.name
-                .iter()
-                .flat_map(|name| ["--run-name", name].map(std::ffi::OsStr::new)),
-        );
+        let job = Job {
+            source: Source::PlanFile(file),
+            name: self.name.map(str::to_owned),
+            ..Job::default()
+        };
         let timeout = subprocess::run_timeout(&(self.plan)(seed)?).saturating_mul(2);
-        totals.kept = Some((seed, subprocess::run_words(&words, timeout, self.runs)?));
+        totals.kept = Some((seed, subprocess::run_job(&job, timeout, self.runs, &|| false)?));
         Ok(())
     }
 }
@@ -186,7 +179,7 @@ impl NodeSearch<'_> {
 impl Totals {
     fn add(&mut self, seed: u64, tried: Tried) -> Ending {
         let outcome = &tried.outcome;
-        self.ok_operations += outcome.ops.values().map(|count| count.ok).sum::<u64>();
+        self.ok_operations += outcome.operations.values().map(|count| count.ok).sum::<u64>();
         self.faults += outcome.faults.values().map(|count| count.took).sum::<u64>();
         self.virtual_ms += outcome.duration_ms;
         if outcome.verdict == Verdict::NotExercised {
@@ -195,7 +188,7 @@ impl Totals {
         let exits = outcome
             .checks
             .iter()
-            .filter(|it| it.checker == CheckKind::Processes && it.verdict == Verdict::Invalid);
+            .filter(|it| CheckKind::of(it) == CheckKind::Processes && it.verdict == Verdict::Invalid);
         let remarks = exits.map(|it| &it.reason).chain(outcome.facts.get(remarks::NOTE));
         for remark in remarks.filter(|remark| !outcome.reason.contains(*remark)) {
             self.remarks.add(seed, remark);

@@ -28,7 +28,7 @@ fn live(way: &str, definition: &str, plan: &str, code: i32, said: &str) {
     fs::write(home.path().join("plan.toml"), plan).unwrap();
     let output = partita(&["run", "--plan", "plan.toml"])
         // The runs under the rules of ext4 take long.
-        .args((!said.contains("ext4")).then_some("--once"))
+        .args((!said.contains("ext4")).then_some("--job=once=true"))
         .current_dir(&home)
         .output()
         .unwrap();

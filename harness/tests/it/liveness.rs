@@ -60,7 +60,7 @@ fn an_outage_fails_a_run_if_it_breaks_a_promise() {
     let run = |code, words: &str| {
         let output = store(
             folder.path(),
-            &format!("{words} --virtual-time --time-limit 8s --concurrency 3 --operation-timeout 500ms --rate 15 --min-ok 3 --cold-keys 0 --once"),
+            &format!("{words} --virtual-time --time-limit 8s --concurrency 3 --operation-timeout 500ms --rate 15 --min-ok 3 --cold-keys 0 --job=once=true"),
             ONE_DOWN,
         )
         .output()

@@ -135,10 +135,11 @@ fn pages_agree_with_their_runs_and_name_the_messages_of_an_election() {
         ("etcd --workload watch", ""),
     ] {
         let line = format!(
-            "run {options} --nodes 3 --rate 100 --schedule cut.toml --time-limit 5s --seed 2 --virtual-time --once --confirmed --json"
+            "run {options} --nodes 3 --rate 100 --schedule cut.toml --time-limit 5s --seed 2 --virtual-time --json"
         );
         let told = json(
             &partita(&Vec::from_iter(line.split(' ')))
+                .args(["--job", "once = true\nis_confirmed = true"])
                 .env("TZ", "America/New_York")
                 .current_dir(&home)
                 .output()

@@ -222,7 +222,7 @@ fn a_stop_at_a_violation_skips_the_restore_too() {
     ] {
         fs::write(home.path().join(name), text).unwrap();
     }
-    let words = "run kv.toml --schedule s.toml --time-limit 1h --on-violation stop --once";
+    let words = "run kv.toml --schedule s.toml --time-limit 1h --on-violation stop --job=once=true";
     let mut run = partita(&Vec::from_iter(words.split(' ')));
     let run = run.current_dir(home.path()).output().unwrap();
     assert_eq!(run.status.code(), Some(1), "{}", printed(&run));

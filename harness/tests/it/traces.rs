@@ -150,7 +150,7 @@ fn a_guided_run_stores_a_plan_that_has_its_faults() {
         "format = 1\ntarget = 'kv.toml'\nseed = 0\ntime_limit_ms = 6000\nnemesis = ['partition', 'kill']";
     fs::write(home.path().join("p.toml"), plan).unwrap();
     let faults = until_enough(|_| {
-        let run = output(home.path(), "run --plan p.toml --guided --json");
+        let run = output(home.path(), "run --plan p.toml --job=is_guided=true --json");
         assert!(consensus(&run).starts_with("valid"), "{}", printed(&run));
         let file = Path::new(json(&run)["run_dir"].as_str().unwrap()).join("plan.toml");
         assert!(json(&run)["command"].as_str().unwrap().contains("--plan"));

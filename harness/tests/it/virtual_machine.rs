@@ -64,7 +64,10 @@ impl Home {
 
     #[track_caller]
     fn run(&self, options: &str, variables: &[(&str, &str)], code: i32) -> String {
-        let (exit, text) = self.partita(&format!("{RUN} --virtual-time --once {options}"), variables);
+        let (exit, text) = self.partita(
+            &format!("{RUN} --virtual-time --job=once=true {options}"),
+            variables,
+        );
         assert_eq!(exit, code, "{text}");
         text
     }

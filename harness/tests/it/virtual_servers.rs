@@ -252,7 +252,7 @@ fn each_node_has_its_own_network_and_faults_hit_its_datagrams() {
         let schedule = format!("[[schedule]]\nfaults = ['{fault}']\nat_ms = 100\nfor_ms = 500");
         fs::write(home.0.path().join("faults.toml"), schedule).unwrap();
         let (told, run) = home.run(
-            "map.toml --nodes 2 --rate 5 --schedule faults.toml --time-limit 1s --seed 1 --once --keep-data",
+            "map.toml --nodes 2 --rate 5 --schedule faults.toml --time-limit 1s --seed 1 --job=once=true --keep-data",
         );
         let seen = ["n1", "n2"].map(|node| {
             fs::read_to_string(run.join(format!("nodes/{node}/data/seen")))
@@ -354,7 +354,8 @@ fn schedules_expose_rare_defects_of_raft_and_the_correct_raft_passes_them() {
     for (defect, options, schedule) in cases {
         fs::write(home.0.path().join("faults.toml"), schedule).unwrap();
         let run = |more: &str| {
-            let common = "--schedule faults.toml --time-limit 12s --invariants --on-violation stop --once";
+            let common =
+                "--schedule faults.toml --time-limit 12s --invariants --on-violation stop --job=once=true";
             home.run(&format!("raft {options} {common} {more}")).0
         };
         // Another build or machine gives a seed another history.
@@ -385,7 +386,7 @@ fn a_race_with_a_background_thread_repeats_in_lives_and_shrinks_to_steps() {
     let file = home.0.path().join("map.toml");
     let calls = "\n[maintenance]\ncompact = { post = '/compact' }";
     fs::write(&file, fs::read_to_string(&file).unwrap() + calls).unwrap();
-    let options = "map.toml --workload short-lives --nemesis none --time-limit 60s --seed 1 --once";
+    let options = "map.toml --workload short-lives --nemesis none --time-limit 60s --seed 1 --job=once=true";
     let (told, run) = home.run(options);
     assert_eq!(told["verdict"], "invalid", "{told}");
     assert!(!history(&run).is_empty() && history(&run) == history(&home.run(options).1));
@@ -402,7 +403,10 @@ fn a_race_with_a_background_thread_repeats_in_lives_and_shrinks_to_steps() {
         shrunk.contains("maintain(\"compact\")") && !shrunk.contains("not smaller"),
         "{shrunk}"
     );
-    home.says(&format!("run --once --plan {}/small-plan.toml", run.display()), 1);
+    home.says(
+        &format!("run --job=once=true --plan {}/small-plan.toml", run.display()),
+        1,
+    );
 }
 
 #[test]
@@ -427,7 +431,11 @@ fn lives_of_a_hunt_go_on_from_earlier_crash_points_and_still_repeat() {
         told["crash_points"]["visited"].as_u64().unwrap() > 0
     });
     // A hunt keeps few of its runs, so this one is started as the next run would be.
-    let mut next = home.command("run --json --corpus hunt/corpus.json --plan");
+    let corpus: Value =
+        serde_json::from_slice(&fs::read(home.0.path().join("hunt/corpus.json")).unwrap()).unwrap();
+    let job = toml::to_string(&serde_json::json!({ "crash_points": corpus["crash_points"] })).unwrap();
+    let mut next = home.command("run --json");
+    next.args(["--job", &job, "--plan"]);
     let told = json(&next.arg(unaware.join("plan.toml")).output().unwrap());
     let run = home.0.path().join(told["run_dir"].as_str().unwrap());
     assert!(plan_of(&run)["crash_points"].is_object());

@@ -507,17 +507,23 @@ fn the_plan_of_a_guided_run_has_the_same_history() {
         let options = format!(
             "--binary ./node --virtual-time --nodes 3 --workload cas-chain --latency 3ms --rate 30 --min-ok 0 --seed {seed}"
         );
-        home.run(&format!("run maelstrom {options} --time-limit 8s --nemesis-interval 1s --nemesis standard,kill,clock-skew --run-name asked-{seed}"), 0);
-        home.run(
-            &format!("run --plan runs/asked-{seed}/plan.toml --guided --run-name guided-{seed}"),
-            0,
-        );
-        home.run(
-            &format!("run --plan runs/guided-{seed}/plan.toml --run-name planned-{seed}"),
-            0,
-        );
-        let history = |name: &str| unpacked(&home.path(&format!("runs/{name}-{seed}/history.jsonl.gz")));
-        assert!(history("guided").matches("healed").count() > 10);
-        assert_eq!(history("guided"), history("planned"));
+        let run = |line: &str| {
+            PathBuf::from(
+                json(&home.run(&format!("run --json {line}"), 0))["run_dir"]
+                    .as_str()
+                    .unwrap(),
+            )
+        };
+        let asked = run(&format!(
+            "maelstrom {options} --time-limit 8s --nemesis-interval 1s --nemesis standard,kill,clock-skew"
+        ));
+        let guided = run(&format!(
+            "--plan {}/plan.toml --job=is_guided=true",
+            asked.display()
+        ));
+        let planned = run(&format!("--plan {}/plan.toml", guided.display()));
+        let history = |run: &Path| unpacked(&run.join("history.jsonl.gz"));
+        assert!(history(&guided).matches("healed").count() > 10);
+        assert_eq!(history(&guided), history(&planned));
     }
 }

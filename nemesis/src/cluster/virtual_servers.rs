@@ -151,7 +151,13 @@ impl Cluster {
         }
     }
 
-    /// Starts the controller with these arguments, after which it gets the path at which it sees the run directory. Runs it and the servers until it has a result, or `until` after its load began.
+    /// The path at which the controller sees the run directory. It is the same in every run, or a run would not repeat.
+    #[doc(hidden)]
+    pub fn run_dir_of_controller(&self) -> Option<&Path> {
+        self.folders.first()?.ancestors().nth(2)
+    }
+
+    /// Starts the controller with these arguments. Runs it and the servers until it has a result, or `until` after its load began.
     /// The servers then stand still. Once `is_interrupted` holds, the controller gets SIGINT. Until the load begins,
     /// `while_starting` is told the virtual time again and again, and may end the run.
     ///
@@ -160,14 +166,12 @@ impl Cluster {
     #[doc(hidden)]
     pub fn supervise(
         &self,
-        (program, mut arguments): (PathBuf, Vec<String>),
+        (program, arguments): (PathBuf, Vec<String>),
         (until, is_interrupted): (Option<Duration>, &dyn Fn() -> bool),
         on_load: &mut dyn FnMut(),
         while_starting: &mut dyn FnMut(Duration) -> Result<(), String>,
     ) -> Result<Ended, String> {
         let supervisor = self.supervisor.as_ref().ok_or("the cluster has no supervisor")?;
-        let run_dir = self.folders[0].ancestors().nth(2);
-        arguments.extend(run_dir.map(|path| path.to_string_lossy().into_owned()));
         let start = || {
             let launch = Launch {
                 program,

@@ -10,7 +10,8 @@ use crate::judge::violations;
 use crate::os::{busy_machine, files};
 use crate::plan::Plan;
 use crate::reproduce::on_ext4;
-use crate::run::subprocess::{self, Check, Outcome};
+use crate::run::job::Job;
+use crate::run::subprocess::{self, FinishedRun};
 use crate::text::units::counted;
 use crate::triage::Case;
 use crate::verdict::{CheckKind, Doubt, EndReason};
@@ -52,7 +53,14 @@ pub(super) fn doubt(it: &Confirmation<'_>) -> Option<Doubt> {
         // The file has the faults as they really came.
         let plan = Plan::of_run(it.run, it.plan.target_as_named()).ok();
         let is_over = || (it.is_cancelled)() || began.elapsed() >= limit;
-        subprocess::run(&plan.filter(|_| !is_over())?, &folder, &[], limit, &is_over).ok()
+        subprocess::run(
+            &plan.filter(|_| !is_over())?,
+            &folder,
+            Job::default(),
+            limit,
+            &is_over,
+        )
+        .ok()
     };
     let repeats = Repeats::within(it.time_in_hunt.unwrap_or(TIME), repeat);
     // A leftover only wastes space.
@@ -71,9 +79,12 @@ struct Repeats {
 impl Repeats {
     /// Repeats for so long, and returns `None` at a violation. The first repeat may take longer, since no less than the whole
     /// limit of the recovery can confirm the failure.
-    fn within(time: Duration, mut run: impl FnMut(Duration) -> Option<Outcome>) -> Option<Repeats> {
+    fn within(time: Duration, mut run: impl FnMut(Duration) -> Option<FinishedRun>) -> Option<Repeats> {
         let (began, mut repeats) = (Instant::now(), Repeats::default());
-        let has_recovered = |it: &Check| it.checker == CheckKind::Recovery && it.verdict == Verdict::Valid;
+        let has_recovered = |run: &FinishedRun| {
+            run.checks_with(Verdict::Valid)
+                .any(|it| it == CheckKind::Recovery)
+        };
         for number in 0..LATE_TRIES {
             let left = time.saturating_sub(began.elapsed());
             if left.is_zero() {
@@ -81,7 +92,7 @@ impl Repeats {
             }
             match run(if number == 0 { Duration::MAX } else { left }) {
                 Some(it) if it.verdict == Verdict::Invalid => return None,
-                Some(it) if it.ended != EndReason::Interrupted && it.checks.iter().any(has_recovered) => {
+                Some(it) if it.end_reason() != EndReason::Interrupted && has_recovered(&it) => {
                     repeats.recovered += 1
                 }
                 _ => repeats.open += 1,
@@ -105,6 +116,8 @@ impl Repeats {
 
 #[cfg(test)]
 mod tests {
+    use partita_checker::Analysis;
+
     use super::*;
 
     #[test]
@@ -112,15 +125,20 @@ mod tests {
         let hour = Duration::from_secs(3_600);
         let repeats = |time, verdict| {
             Repeats::within(time, |limit| {
-                (limit > hour).then(|| Outcome {
+                let recovery = Analysis {
+                    checker: CheckKind::Recovery.name().into(),
                     verdict,
-                    ended: EndReason::TimeLimit,
-                    checks: vec![Check {
-                        checker: CheckKind::Recovery,
-                        verdict,
-                        reason: String::new(),
-                    }],
-                    ..Outcome::default()
+                    ..Analysis::default()
+                };
+                let summary = Summary {
+                    verdict,
+                    ended: EndReason::TimeLimit.name().into(),
+                    checks: vec![recovery],
+                    ..Summary::default()
+                };
+                (limit > hour).then(|| FinishedRun {
+                    summary,
+                    ..FinishedRun::default()
                 })
             })
         };

@@ -19,7 +19,8 @@ use crate::os::files;
 use crate::os::jobs::{self, keep_to_processor};
 use crate::plan::{Plan, RunRequest, Step, error_ending};
 use crate::reproduce::small_run::{self, SMALL_PLAN};
-use crate::run::subprocess::{self, Outcome};
+use crate::run::job::Job;
+use crate::run::subprocess::{self, FinishedRun};
 use crate::triage::signature::Signature;
 use crate::verdict::{CheckKind, EndReason};
 
@@ -148,7 +149,7 @@ impl<'a> ChildRuns<'a> {
         plans: &[&Plan],
         purpose: Purpose,
         is_impatient: bool,
-    ) -> Vec<Result<Outcome, Box<Tried>>> {
+    ) -> Vec<Result<FinishedRun, Box<Tried>>> {
         let end = match purpose {
             Purpose::Repeat => self.budget.for_counting(),
             Purpose::Move => self.budget.end_of_move(),
@@ -170,18 +171,21 @@ impl<'a> ChildRuns<'a> {
         };
         let (began, left) = (Instant::now(), self.budget.left().saturating_sub(spared));
         let (runs_dir, jobs) = (&self.options.runs_dir, NonZeroUsize::new(self.jobs));
-        let mut flags = vec!["--no-report"];
-        // A call that virtual time refuses must not stand in for the bug.
-        flags.extend((purpose != Purpose::Move).then_some("--confirmed"));
-        flags.extend(is_impatient.then_some("--impatient"));
-        flags.extend(self.lasting_error.iter().flat_map(|it| ["--lasting-error", it]));
+        let trial = Job {
+            no_report: true,
+            // A call that virtual time refuses must not stand in for the bug.
+            is_confirmed: purpose != Purpose::Move,
+            is_impatient,
+            lasting_error: self.lasting_error.clone(),
+            ..Job::default()
+        };
         let is_late = || began.elapsed() >= left;
         let run = |(job, plan): (usize, &Plan)| {
             if plan.virtual_time && plans.len() > 1 {
                 keep_to_processor(job, jobs);
             }
-            let outcome = subprocess::run(plan, runs_dir, &flags, left, &is_late)?;
-            if outcome.ended == EndReason::Interrupted || is_late() {
+            let outcome = subprocess::run(plan, runs_dir, trial.clone(), left, &is_late)?;
+            if outcome.end_reason() == EndReason::Interrupted || is_late() {
                 return Ok(None);
             }
             ensure!(
@@ -241,7 +245,7 @@ impl<'a> ChildRuns<'a> {
             .collect()
     }
 
-    fn note(&self, plan: &Plan, outcome: &Outcome, is_impatient: bool) {
+    fn note(&self, plan: &Plan, outcome: &FinishedRun, is_impatient: bool) {
         // Without one fault, the event of another may never come. The run is then not exercised, but its checks are.
         let may_miss = plan
             .faults

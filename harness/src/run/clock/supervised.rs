@@ -15,6 +15,7 @@ use super::slow_start::SlowStart;
 use crate::os::own_executable;
 use crate::plan::{RunRequest, Step, Until};
 use crate::run::directory;
+use crate::run::job::{Job, Source};
 use crate::run::observe::seen::{Seen, TimeZero};
 
 #[derive(Serialize, Deserialize)]
@@ -38,7 +39,7 @@ pub(crate) fn hand_over(
         failed_test_case,
         facts: run.facts.all(),
     })?);
-    Err(anyhow!("`--supervised` is only for Partita's own use"))
+    Err(anyhow!("this controller has no supervisor"))
 }
 
 /// In the supervisor: has the controller test the cluster. Returns `None` if that was interrupted before clients began, or was stopped as
@@ -61,11 +62,18 @@ pub(super) fn supervise(
     }
     let parent = std::process::id().to_string();
     let quiet = run.progress.is_quiet().then_some("--quiet");
-    let words = ["--with-parent", &parent, "run"]
+    let directory = cluster
+        .run_dir_of_controller()
+        .context("the cluster has no node")?;
+    let job = Job {
+        source: Source::Supervisor(directory.to_owned()),
+        is_impatient: run.plan.is_impatient,
+        ..Job::default()
+    };
+    let job = job.text()?;
+    let words = ["--with-parent", &parent, "run", "--job", &job]
         .into_iter()
-        .chain(quiet)
-        .chain(run.plan.is_impatient.then_some("--impatient"))
-        .chain(["--supervised"]);
+        .chain(quiet);
     let command = (own_executable::path()?, words.map(str::to_owned).collect());
     let mut start = SlowStart::new(run.progress, run.plan);
     let ended = cluster.supervise(

@@ -25,7 +25,7 @@ use crate::plan::Plan;
 use crate::reproduce::confirmation::{Confirmation, InHunt, failed_start};
 use crate::results::shards::target_version;
 use crate::run::directory;
-use crate::run::subprocess::Outcome;
+use crate::run::subprocess::FinishedRun;
 use crate::search::driver::{Driver, Search, Turn};
 use crate::search::tally::Ending;
 use crate::triage::signature::Signature;
@@ -48,7 +48,7 @@ pub(crate) struct Finding {
     pub(crate) number: u64,
     /// The seconds since the hunt was started or resumed.
     pub(crate) seconds: f64,
-    pub(crate) outcome: Outcome,
+    pub(crate) outcome: FinishedRun,
     pub(crate) plan: Plan,
     /// That of its first violation that is not known.
     pub(crate) signature: Signature,
@@ -66,7 +66,7 @@ pub(crate) enum RunEnd<'a> {
     /// The cluster did not recover in time, which is no violation for this reason.
     Late(&'a str),
     /// It has ended with the verdict *unknown*.
-    Unjudged(&'a Outcome),
+    Unjudged(&'a FinishedRun),
     /// The system refused its padded values, in this way.
     SmallValuesOnly(&'a str),
     /// It ended with a harness failure.
@@ -140,7 +140,7 @@ struct Hunting<'a> {
     unshrunk: findings::Unshrunk,
     /// Whether a cluster has started since the hunt was started or resumed, and the runs that have crashed at their start until then.
     has_started: bool,
-    crashed: Vec<(Planned, Outcome)>,
+    crashed: Vec<(Planned, FinishedRun)>,
 }
 
 impl Runs<'_> {
@@ -287,7 +287,7 @@ impl Search for Hunting<'_> {
                         self.late(&outcome, run, &reason, ran.is_outdated)
                     }
                     (Verdict::Invalid, _) => self.violated(planned, (outcome, run, result))?,
-                    _ if outcome.ended == EndReason::Interrupted => self.cut_short(),
+                    _ if outcome.end_reason() == EndReason::Interrupted => self.cut_short(),
                     _ => self.ended(planned, (outcome, run, result))?,
                 }
             }
@@ -500,13 +500,13 @@ impl Hunting<'_> {
         Ending::Broke(error)
     }
 
-    fn keep_failed(&mut self, outcome: &Outcome, run: String) {
+    fn keep_failed(&mut self, outcome: &FinishedRun, run: String) {
         let (corpus, findings) = (&mut self.hunt.dir.corpus, outcome.findings());
         corpus.runs += 1;
         corpus.found.push(StoredViolation { run, findings });
     }
 
-    fn late(&mut self, outcome: &Outcome, run: String, reason: &str, is_outdated: bool) -> Ending {
+    fn late(&mut self, outcome: &FinishedRun, run: String, reason: &str, is_outdated: bool) -> Ending {
         self.hunt.dir.corpus.keep_unexplained(Some(run.clone()), reason);
         self.keep_failed(outcome, run);
         // Otherwise its repeats were cut short, and say nothing.
@@ -516,7 +516,7 @@ impl Hunting<'_> {
         Ending::Unjudged
     }
 
-    fn count_visits(&mut self, outcome: &Outcome) -> anyhow::Result<()> {
+    fn count_visits(&mut self, outcome: &FinishedRun) -> anyhow::Result<()> {
         let file = outcome.run_dir.join(files::CRASH_POINTS);
         if file.exists() {
             self.hunt.dir.corpus.crash_points.add(&files::read_json(&file)?);

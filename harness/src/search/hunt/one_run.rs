@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::anyhow;
-use partita_checker::Verdict;
+use partita_checker::{Analysis, Verdict};
 use partita_history::{FaultOutcome, FaultPhase};
 use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::{Run, RunFile};
@@ -15,7 +15,7 @@ use super::capacity::Capacity;
 use super::coverage::observe;
 use super::offered;
 use super::reached::Reached;
-use super::saved_state::{RunResult, WEAK};
+use super::saved_state::{Corpus, RunResult, WEAK};
 use super::warnings::{Warnings, WorstOutages};
 use crate::judge::circumstances::Circumstances;
 use crate::judge::liveness::Stored;
@@ -23,17 +23,18 @@ use crate::os::files;
 use crate::plan::{Load, Plan};
 use crate::run::directory;
 use crate::run::finish::message_diagram;
-use crate::run::subprocess::{self, Check, Outcome};
+use crate::run::job::Job;
+use crate::run::subprocess::{self, FinishedRun};
 use crate::verdict::CheckKind;
 
 /// A run's outcome, the name of its directory, and its result.
-pub(super) type Finished = (Outcome, String, RunResult);
+pub(super) type Finished = (FinishedRun, String, RunResult);
 
 /// A run without a verdict.
 pub(super) struct Broken {
     pub(super) error: anyhow::Error,
     /// None if its process has crashed, hung or refused the plan.
-    pub(super) outcome: Option<Box<Outcome>>,
+    pub(super) outcome: Option<Box<FinishedRun>>,
 }
 
 impl<E: Into<anyhow::Error>> From<E> for Broken {
@@ -45,13 +46,13 @@ impl<E: Into<anyhow::Error>> From<E> for Broken {
 
 /// Whether a check could not be made that leaves a run without a result. A fault that misses is common in a hunt, and without
 /// files, one that only delays fsync has merely missed. A crash that had no files to harm would be counted as survived.
-pub(super) fn is_open(check: &Check, plan: &Plan) -> bool {
+pub(super) fn is_open(check: &Analysis, plan: &Plan) -> bool {
     let only_delays = || {
         plan.disk_faults()
             .iter()
             .all(|it| ["slow-fsync", "stuck-fsync"].contains(it))
     };
-    check.verdict == Verdict::NotExercised && !(check.checker == CheckKind::Disks && only_delays())
+    check.verdict == Verdict::NotExercised && !(CheckKind::of(check) == CheckKind::Disks && only_delays())
 }
 
 /// The plan with the calls at which its run has crashed nodes, or with the steps of the test case that went wrong.
@@ -72,10 +73,15 @@ pub(super) fn run(
     runs: &Path,
     is_cancelled: &dyn Fn() -> bool,
 ) -> Result<Finished, Broken> {
-    let corpus = runs.with_file_name(files::HUNT).to_string_lossy().into_owned();
-    let mut options = vec!["--keep-data", "--corpus", &corpus];
-    options.extend(is_guided.then_some("--guided"));
-    let outcome = subprocess::run(plan, runs, &options, Duration::MAX, is_cancelled)?;
+    let corpus: Corpus = files::read_json(&runs.with_file_name(files::HUNT))?;
+    let job = Job {
+        keep_data: true,
+        is_guided,
+        election_ms: corpus.effort.election_ms(),
+        crash_points: Some(corpus.crash_points),
+        ..Job::default()
+    };
+    let outcome = subprocess::run(plan, runs, job, Duration::MAX, is_cancelled)?;
     if outcome.verdict == Verdict::HarnessFailure {
         return Err(Broken {
             error: anyhow!("{}", outcome.reason),
@@ -186,11 +192,11 @@ mod tests {
     use super::*;
     use crate::plan::tests::plan;
 
-    fn check(checker: CheckKind, verdict: Verdict) -> Check {
-        Check {
-            checker,
+    fn check(checker: CheckKind, verdict: Verdict) -> Analysis {
+        Analysis {
+            checker: checker.name().into(),
             verdict,
-            reason: String::new(),
+            ..Analysis::default()
         }
     }
 

@@ -10,7 +10,7 @@ use super::saved_state::{RunResult, Schedule};
 use crate::judge::violations;
 use crate::os::files;
 use crate::plan::{Plan, RunRequest, variables};
-use crate::run::subprocess::Outcome;
+use crate::run::subprocess::FinishedRun;
 use crate::triage::Case;
 use crate::triage::show::PLANS;
 use crate::triage::trigger::with_milder_faults;
@@ -184,7 +184,7 @@ pub(super) fn tries(
     cases: &[Case],
     replayed: &[usize],
     plan: &Plan,
-    outcome: &Outcome,
+    outcome: &FinishedRun,
     result: &RunResult,
 ) -> anyhow::Result<Vec<(usize, bool)>> {
     if replayed.is_empty() {
@@ -200,7 +200,7 @@ pub(super) fn tries(
     let has_faults = plan.faults.iter().all(|it| result.took.contains(&it.id));
     let is_whole = outcome.verdict == Verdict::Valid
         || has_faults
-            && outcome.ended == EndReason::TimeLimit
+            && outcome.end_reason() == EndReason::TimeLimit
             && outcome.checks.iter().all(|it| is_judged(it.verdict));
     let result = |&at: &usize| match seen.iter().find(|it| it.has(&cases[at].signature)) {
         Some(it) => it.is_finding().then_some((at, true)),

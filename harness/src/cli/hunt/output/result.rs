@@ -168,8 +168,8 @@ fn violation(summary: &HuntSummary<'_>) -> Option<String> {
         .is_some_and(|(it, _)| it.plan.steps.is_some() || it.plan.sql_test_case.is_some());
     let first = finding
         .outcome
-        .anomalies
-        .first()
+        .anomalies()
+        .next()
         .filter(|it| !has_steps && !it.story.is_empty());
     text.extend(first.map(|it| format!("  {}\n", excerpt(&it.story))));
     let in_order = summary.case_of(finding).map(Case::in_order);

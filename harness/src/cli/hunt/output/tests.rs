@@ -3,13 +3,13 @@
 use std::path::Path;
 
 use anstream::adapter::strip_str;
-use partita_checker::Verdict;
+use partita_checker::{Analysis, Anomaly, Verdict};
 
 use super::*;
 use crate::cli::shrink::tests::shrunk;
 use crate::cli::tests::pretty;
 use crate::plan::tests::plan;
-use crate::run::subprocess::{Anomaly, Outcome};
+use crate::run::subprocess::FinishedRun;
 use crate::search::hunt::Session;
 use crate::search::hunt::hunting::Finding;
 use crate::search::hunt::reproduce::Reproduction;
@@ -34,7 +34,7 @@ fn three_runs() -> Corpus {
     corpus
 }
 
-fn finding(outcome: Outcome) -> Finding {
+fn finding(outcome: FinishedRun) -> Finding {
     Finding {
         number: 4,
         is_sorted: false,
@@ -184,18 +184,22 @@ fn crash_points_are_stored_as_documented() {
 #[test]
 fn a_violation_is_reported_with_what_repeats_it() {
     let corpus = three_runs();
-    let outcome = Outcome {
+    let stale_read = Anomaly {
+        name: "stale read".into(),
+        ..Anomaly::default()
+    };
+    let summary = partita_stored_run::Summary {
         verdict: Verdict::Invalid,
         reason: "key r1 is not linearizable".into(),
-        anomalies: vec![Anomaly {
-            name: "stale read".into(),
-            ..Anomaly::default()
+        checks: vec![Analysis {
+            anomalies: vec![stale_read],
+            ..Analysis::default()
         }],
-        run_dir: "runs/a hunt/runs/b".into(),
         command: "partita run --plan plan.toml".into(),
-        ..Outcome::default()
+        ..Default::default()
     };
-    let finding = finding(outcome);
+    let run_dir = "runs/a hunt/runs/b".into();
+    let finding = finding(FinishedRun { run_dir, summary });
     let mut small = finding.plan.clone();
     small.faults.truncate(1);
     let reproduction = Reproduction {
@@ -227,7 +231,10 @@ fn a_warning_is_stored_and_told_whatever_the_verdict() {
         recent: 1,
         ..case("lost write", "kill")
     });
-    for found in [None, Some((finding(Outcome::default()), Reproduction::default()))] {
+    for found in [
+        None,
+        Some((finding(FinishedRun::default()), Reproduction::default())),
+    ] {
         let failed = HuntSummary {
             found,
             ..ended(&corpus)

@@ -9,7 +9,7 @@ use crate::reproduce::confirmation::{self, failed_start};
 use crate::reproduce::shrink;
 use crate::reproduce::shrink::triage::{Triage, at_sight};
 use crate::run::directory;
-use crate::run::subprocess::Outcome;
+use crate::run::subprocess::FinishedRun;
 use crate::search::hunt::one_run::{self, Broken, Finished};
 use crate::search::hunt::replays;
 use crate::search::hunt::saved_state::RunResult;
@@ -88,14 +88,14 @@ impl Hunting<'_> {
         Ok(())
     }
 
-    fn crashed_at_start(&mut self, planned: Planned, outcome: Outcome) -> anyhow::Result<Ending> {
+    fn crashed_at_start(&mut self, planned: Planned, outcome: FinishedRun) -> anyhow::Result<Ending> {
         let summary = failed_start::count(&outcome.run_dir, &planned.plan)?;
         let run = summary.run.clone();
         let result = RunResult {
             is_starved: true,
             ..RunResult::default()
         };
-        self.violated(planned, (outcome.with_verdict(summary), run, result))
+        self.violated(planned, (FinishedRun { summary, ..outcome }, run, result))
     }
 
     pub(super) fn violated(
@@ -116,7 +116,7 @@ impl Hunting<'_> {
         let corpus = &mut self.hunt.dir.corpus;
         corpus.note_use(&planned.schedule, &result);
         corpus.note_work(&result);
-        corpus.starved += u64::from(result.is_starved && outcome.ended != EndReason::Violation);
+        corpus.starved += u64::from(result.is_starved && outcome.end_reason() != EndReason::Violation);
         self.hunt.session.has_tested |= !result.is_starved && planned.number != REPLAY;
         cases
             .iter_mut()

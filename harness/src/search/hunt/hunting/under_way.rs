@@ -64,7 +64,7 @@ impl Hunting<'_> {
                 Some(it) if it.verdict == Verdict::Invalid && ran.unconfirmed.is_none() => {
                     Lasted::UntilViolation
                 }
-                Some(it) if it.ended != EndReason::Interrupted && it.verdict != Verdict::Invalid => {
+                Some(it) if it.end_reason() != EndReason::Interrupted && it.verdict != Verdict::Invalid => {
                     Lasted::Fully
                 }
                 _ => Lasted::Partly,
@@ -81,7 +81,7 @@ impl Hunting<'_> {
             // Dense faults, too, leave few successes.
             let has_trouble = ran.unconfirmed.is_some()
                 || finished.is_none_or(|(outcome, _, result)| {
-                    result.is_starved && outcome.ended == EndReason::TimeLimit
+                    result.is_starved && outcome.end_reason() == EndReason::TimeLimit
                 });
             let is_held_up = finished.is_some_and(|it| it.2.held_up > HELD_UP_MAX);
             room.ended(jobs, is_held_up || has_trouble && busy_machine::may_be_to_blame());
