@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
 use partita_generator::faults::PlannedFault;
-use partita_nemesis::fault::Set;
 use partita_stored_run::RunFile;
 use serde::Deserialize;
 
@@ -209,27 +208,9 @@ impl Plan {
         let drawn = self.redrawn()?;
         self.check_faults()?;
         if self != drawn {
-            self.leave_out_newer_faults();
+            self.leave_out_later_faults();
         }
         Ok(self)
-    }
-
-    /// A plan that names no fault of a release, not even as left out, is older, and its sets did not ask for them. Nothing
-    /// else tells them from faults that it had no time for, or that were taken out, and those must still be missed.
-    fn leave_out_newer_faults(&mut self) {
-        for joined in Set::additions().iter().rev() {
-            let is_named = |name: &&str| {
-                self.left_out.contains_key(*name) || self.faults_of((name, None)).next().is_some()
-            };
-            if joined.iter().any(is_named) {
-                return;
-            }
-            let sets = self.options.nemesis.iter().filter_map(|asked| Set::find(asked));
-            let names = sets.flat_map(Set::faults).map(|fault| fault.name());
-            for name in names.filter(|name| joined.contains(name)) {
-                self.options.left_out.insert(name.into(), super::LeftOut::Newer);
-            }
-        }
     }
 
     pub(super) fn check_faults(&self) -> anyhow::Result<()> {
@@ -292,7 +273,7 @@ fn late(planned: &PlannedFault, load_ms: u64) -> Option<String> {
 mod tests {
     use partita_generator::settings::Value;
 
-    use super::super::tests::{plan, request};
+    use super::super::tests::plan;
     use super::*;
 
     fn read(plan: &Plan) -> anyhow::Result<Plan> {
@@ -328,29 +309,6 @@ mod tests {
             [request.binary, request.binary_b],
             [Some(program), Some("kv".into())]
         );
-    }
-
-    #[test]
-    fn an_older_plan_misses_only_faults_that_its_sets_had() {
-        let missed = |plan: &Plan| -> Vec<String> {
-            let plan = read(plan).unwrap();
-            let asked = plan.asked().into_iter();
-            let missed = asked.filter(|&asked| plan.faults_of(asked).next().is_none());
-            missed.map(|(name, _)| name.to_owned()).collect()
-        };
-        for set in ["hard", "all"] {
-            let line = format!("etcd --nemesis {set} --time-limit 900s --seed 7");
-            let mut plan = Plan::new(request(&line).unwrap()).unwrap();
-            plan.faults.retain(|it| it.fault != "compact");
-            assert_eq!(missed(&plan), ["compact"], "a plan of today");
-            plan.faults
-                .retain(|it| !Set::additions().concat().contains(&&*it.fault));
-            plan.left_out
-                .retain(|name, _| !Set::additions().concat().contains(&&**name));
-            assert_eq!(missed(&plan), [""; 0]);
-            plan.faults.retain(|it| it.fault != "kill");
-            assert_eq!(missed(&plan), ["kill"]);
-        }
     }
 
     #[test]

@@ -18,9 +18,7 @@ pub(crate) enum LeftOut {
     MayMiss,
     /// The target gets it only by name.
     Unnamed,
-    /// The plan was made before the fault joined its set.
-    Newer,
-    /// This target, network or machine can't have it.
+    /// This target, network, machine or stored plan can't have it.
     Impossible(String),
 }
 
@@ -35,7 +33,6 @@ impl LeftOut {
                 "it needs clients that keep their connections; if yours do, name it in --nemesis"
             }
             Self::Unnamed => "this target gets it only if you name it in --nemesis",
-            Self::Newer => "the plan is older than this fault",
             Self::Impossible(why) => why,
         }
     }
@@ -55,13 +52,7 @@ impl From<LeftOut> for String {
 
 impl From<String> for LeftOut {
     fn from(text: String) -> LeftOut {
-        let fixed = [
-            Self::Unpromised,
-            Self::NotDurable,
-            Self::MayMiss,
-            Self::Unnamed,
-            Self::Newer,
-        ];
+        let fixed = [Self::Unpromised, Self::NotDurable, Self::MayMiss, Self::Unnamed];
         let found = fixed.into_iter().find(|reason| reason.as_str() == text);
         found.unwrap_or(Self::Impossible(text))
     }

@@ -16,7 +16,7 @@
 //! - [`fault_triggers`]: what a fault waits for. [`failpoints`]: the calls to a disk at which faults strike.
 //! - [`variables`]: the values of a definition's variables. [`test_cases`]: a run whose faults are steps. [`test_case_keys`]: the keys in those.
 //! - [`needs`]: the parts of a plan that a violation may need. [`sql`]: the levels, forms and crashes of that workload.
-//! - [`file`](mod@file): plans that are read from files. [`until`]: where a replay stops.
+//! - [`file`](mod@file): plans that are read from files. [`later_faults`]: what older ones lack. [`until`]: where a replay stops.
 
 mod attach;
 mod attach_syntax;
@@ -32,6 +32,7 @@ mod file;
 mod flip_flop;
 mod hosts;
 mod kind;
+mod later_faults;
 mod left_out;
 mod liveness;
 mod needs;
@@ -521,7 +522,7 @@ fn entries(faults: &[PlannedFault], target: &dyn Target) -> anyhow::Result<Vec<&
 fn check_own_faults(target: &dyn Target) -> anyhow::Result<()> {
     // A definition may be older than a later fault. Its own fault of that name keeps the user's meaning.
     let is_ours = |name| {
-        let is_fault = fault::find(name).is_some_and(|fault| fault.facts().since == 0);
+        let is_fault = fault::find(name).is_some() && !later_faults::is_later(name);
         is_fault || fault::Set::find(name).is_some() || name == nemesis_syntax::NONE
     };
     match target.facts().faults.iter().find(|fault| is_ours(fault.name)) {

@@ -42,7 +42,6 @@ pub(super) const BIT_ROT: Builtin = Builtin {
 
 pub(super) const FILE_DAMAGE: Builtin = Builtin {
     name: "file-damage",
-    since: 2,
     summary: "Like `bit-rot`, but truncates a file anywhere, or zeroes, misdirects or rolls back a block. A node may lose what it \
               promised, which most protocols don't survive.",
     breaks_promises: true,

@@ -23,7 +23,6 @@ use crate::shape::{ShapeDef, Shapes, nodes, shapes};
 pub(super) struct Builtin {
     pub(super) name: &'static str,
     pub(super) summary: &'static str,
-    pub(super) since: u32,
     pub(super) category: Category,
     /// What happened to the nodes that it hit, completing "n1 was". Empty if its effect says more.
     pub(super) nodes_were: &'static str,
@@ -72,7 +71,6 @@ impl Builtin {
     pub(super) const PLAIN: Builtin = Builtin {
         name: "",
         summary: "",
-        since: 0,
         category: Category::Other,
         nodes_were: "",
         shapes: nodes::PROCESS,
@@ -212,7 +210,6 @@ impl Fault for Builtin {
             roles: Some(self.roles),
             units: self.units,
             jepsen_shapes: self.jepsen_shapes,
-            since: self.since,
         }
     }
 

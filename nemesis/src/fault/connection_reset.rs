@@ -23,7 +23,6 @@ use crate::tcp_table;
 
 pub(super) const RESET: Builtin = Builtin {
     name: "reset",
-    since: 2,
     summary: "Resets the connections over network links once; new ones work at once. Nothing to heal.",
     shapes: links::TRAFFIC,
     explicit_victims: ExplicitVictims::Links,

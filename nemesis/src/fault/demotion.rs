@@ -13,7 +13,6 @@ use crate::shape::nodes;
 pub(super) const DEMOTE: Builtin = Builtin {
     name: "demote",
     summary: "Makes voters learners, which keep running. Healing promotes them again.",
-    since: 6,
     nodes_were: "without a vote",
     shapes: nodes::DEMOTION,
     least_nodes: 2,

@@ -92,10 +92,6 @@ pub struct FaultFacts {
     /// Whether it is impossible for servers in virtual time.
     #[doc(hidden)]
     pub needs_real_time: bool,
-    /// The release that added a built-in fault, counting from 0 and only those that added any. The sets of an older plan did not
-    /// have the fault, and an older definition may have a fault of its own with this name.
-    #[doc(hidden)]
-    pub since: u32,
 }
 
 impl Default for FaultFacts {
@@ -133,7 +129,6 @@ impl Default for FaultFacts {
             jepsen_shapes: &[],
             in_virtual_time: false,
             needs_real_time: true,
-            since: 0,
         }
     }
 }

@@ -18,7 +18,6 @@ use crate::fault_evidence::Evidence;
 
 pub(super) const FAILED_CALL: Builtin = Builtin {
     name: "failed-call",
-    since: 3,
     summary: "Fails the one call to the disk at its failpoint, or lets that write store only a part. A server may exit because \
               of it. Healing restarts it.",
     nodes_were: "given a failed call to the disk",

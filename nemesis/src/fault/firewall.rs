@@ -16,7 +16,6 @@ pub(super) const FIREWALL: Builtin = Builtin {
     name: "firewall",
     summary: "Drops what other nodes send to a node's listening ports. Its own connections work.",
     nodes_were: "closed to connections from other nodes",
-    since: 4,
     shapes: shapes![ONE, LEADER],
     least_nodes: 2,
     networks: &[NetworkKind::Netns, NetworkKind::Switch],

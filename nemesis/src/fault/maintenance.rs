@@ -16,7 +16,6 @@ use crate::shape::shapes;
 
 pub(super) const COMPACT: Builtin = Builtin {
     name: "compact",
-    since: 1,
     summary: "Makes the cluster discard its history before the current revision, or a recent one. Nothing to heal.",
     nodes_were: "told to compact the history",
     shapes: shapes![ONE, LEADER],
@@ -34,7 +33,6 @@ pub(super) const COMPACT: Builtin = Builtin {
 
 pub(super) const DEFRAGMENT: Builtin = Builtin {
     name: "defragment",
-    since: 1,
     summary: "Makes nodes rewrite their database files, and serve no requests meanwhile. Nothing to heal.",
     nodes_were: "told to defragment",
     shapes: shapes![ONE, ALL, LEADER],

@@ -26,7 +26,6 @@ pub(super) const POWER_CUT: Builtin = Builtin {
 
 pub(super) const STRICT_POWER_CUT: Builtin = Builtin {
     name: "strict-power-cut",
-    since: 1,
     summary: "Kills nodes on disks that promise only what POSIX does: names need an fsync of their directory, and any part of \
               what was not synced may survive. Healing restarts them.",
     nodes_were: "hit by a power failure on a strict disk",

@@ -16,7 +16,6 @@ use super::{Capability, Context, Fault, roles};
 use crate::CommandSpec;
 
 pub(super) const REWINDING: Builtin = Builtin {
-    since: 5,
     roles: &[FaultRole::Rewind],
     needs_real_time: true,
     ..Builtin::PLAIN

@@ -1,6 +1,5 @@
 //! Looks faults up by name: the built-in ones, and those that a program adds.
 
-use std::collections::BTreeMap;
 use std::sync::OnceLock;
 
 use partita_generator::possible_fault::FaultRole;
@@ -56,20 +55,6 @@ impl Set {
     /// What is in it.
     pub fn faults(&self) -> impl Iterator<Item = &'static dyn Fault> {
         all().filter(|fault| (self.holds)(*fault) && may_be_in_sets(*fault))
-    }
-
-    /// The names of the built-in faults that joined sets after the first release: a list for each release, the oldest first.
-    #[doc(hidden)]
-    pub fn additions() -> Vec<Vec<&'static str>> {
-        let mut releases = BTreeMap::<u32, Vec<_>>::new();
-        for fault in ALL.iter().filter(|fault| may_be_in_sets(**fault)) {
-            releases
-                .entry(fault.facts().since)
-                .or_default()
-                .push(fault.name());
-        }
-        releases.remove(&0);
-        releases.into_values().collect()
     }
 }
 

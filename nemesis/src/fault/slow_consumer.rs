@@ -23,7 +23,6 @@ use crate::shape::{nodes, shapes};
 
 pub(super) const SLOW_CONSUMER: Builtin = Builtin {
     name: "slow-consumer",
-    since: 1,
     summary: "Holds back what nodes send on one client connection each, and delivers it at healing. What the client sends \
               still arrives.",
     nodes_were: "unable to send to a client",

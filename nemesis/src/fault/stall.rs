@@ -23,7 +23,6 @@ use crate::thread_stall::{self, StallOptions, StallRecord};
 
 pub(super) const STALL: Builtin = Builtin {
     name: "stall",
-    since: 2,
     summary: "Stalls single threads at their system calls or in their functions, for 10 us to 1 s, while the others run.",
     nodes_were: "stalled in single threads",
     lengths_ms: &[1_000..=2_000, 2_000..=3_000],

@@ -21,7 +21,6 @@ use crate::shape::{Victims, links, nodes, shapes};
 
 pub(super) const TWINS: Builtin = Builtin {
     name: "twins",
-    since: 1,
     summary: "Runs a second copy of a node under its name, and gives each copy a part of the peers and clients: a \
               Byzantine fault. For Maelstrom's nodes; in no set.",
     nodes_were: "given a twin",
