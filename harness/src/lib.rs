@@ -80,6 +80,8 @@ mod statistics;
 mod text;
 mod triage;
 mod verdict;
+#[cfg(target_os = "linux")]
+mod wire;
 
 use std::process::ExitCode;
 

@@ -4,7 +4,6 @@
 //! - [`html_builder`]: pages in which every value is escaped.
 //! - `log_templates`: a line without the parts that differ from run to run.
 //! - [`units`]: durations and sizes, read and written. The parser of durations is in `partita-history`, as other crates need it too.
-//! - `wire`: what was said on a connection, without its secrets.
 
 pub(crate) mod console;
 #[cfg(test)]
@@ -13,4 +12,3 @@ pub(crate) mod html_builder;
 #[cfg(target_os = "linux")]
 pub(crate) mod log_templates;
 pub(crate) mod units;
-pub(crate) mod wire;

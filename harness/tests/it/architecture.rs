@@ -377,7 +377,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "harness",
         &[
-            "text statistics",
+            "text statistics wire",
             "os script",
             "registry verdict triage",
             "judge",

@@ -13,7 +13,7 @@ use partita_stored_run::secrets;
 
 use super::seen::TimeZero;
 use crate::os::files;
-use crate::text::wire::{self, peers::Decoder};
+use crate::wire::{self, peers::Decoder};
 
 /// So many words of a log line or a request make an event. More would often be data, or change with the next edit.
 const WORDS_MAX: usize = 4;

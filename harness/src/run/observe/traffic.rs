@@ -15,7 +15,7 @@ use partita_stored_run::{FORMAT, Summary};
 
 use crate::os::files;
 use crate::run::virtual_time::timed_logs::fault_lines;
-use crate::text::wire::peers::{self, Decoder};
+use crate::wire::peers::{self, Decoder};
 
 const ARROWS_MAX: usize = 150;
 /// The head of an HTTP message and its body are written closer together than this, in nanoseconds.
