@@ -17,7 +17,7 @@ use partita_checker::Verdict;
 use serde_json::json;
 
 use self::status::Status;
-use super::matrix::add_to_step_summary;
+use super::overview::add_to_step_summary;
 use super::shrink::progress_text;
 use super::{Failure, last_run, print_json, run_options, say, units};
 use crate::os::files;

@@ -8,18 +8,17 @@ use anyhow::Context;
 use partita_checker::Verdict;
 
 use super::clean::remove_old;
-use super::terminal::{self, BOLD};
+use super::overview::{self, add_to_step_summary};
 use super::{Failure, print, print_json, run_options, say, simulate, units};
 use crate::matrix::{self, MatrixOptions, Parsers, on_machines, scheduler};
 use crate::os::files;
 use crate::plan::RunRequest;
 use crate::remote::{Machines, Progress, send_results};
+use crate::results::markdown;
 use crate::results::matrix::summary::{MatrixSummary, json};
 use crate::results::matrix::{MatrixDir, MatrixRun};
 use crate::results::test::{Kind, TestResult};
-use crate::results::{PAGE, markdown};
 use crate::run::directory::retention::Retention;
-use crate::text::console;
 use crate::text::units::stamp;
 use crate::verdict::failure::usage;
 
@@ -198,17 +197,10 @@ pub(super) fn conclude(dir: &MatrixDir, as_json: bool) -> Result<Verdict, Failur
     if as_json {
         print_json(&json(dir, &summary));
     } else {
-        super::print_painted(&summary_text(dir, &summary));
+        super::print_painted(&overview::text(&summary.overview(dir)));
     }
     add_to_step_summary(|| markdown::markdown(&summary.overview(dir)));
     Ok(summary.verdict)
-}
-
-/// A CI job whose page lacks the summary still has its verdict.
-pub(super) fn add_to_step_summary(markdown: impl FnOnce() -> String) {
-    if let Err(error) = terminal::add_to_step_summary(markdown) {
-        say(&format!("warning: can't write the step's summary: {error}"));
-    }
 }
 
 fn remove_others(arguments: &Arguments, dir: &MatrixDir) -> anyhow::Result<()> {
@@ -240,42 +232,6 @@ fn list(matrix: &MatrixRun, to_do: &[usize]) -> String {
         )
 }
 
-fn summary_text(dir: &MatrixDir, summary: &MatrixSummary) -> String {
-    let mut text = format!(
-        "{BOLD}{}{BOLD:#}: {}\n{}\n",
-        summary.verdict.to_string().to_uppercase(),
-        console::plain(&summary.reason),
-        summary.work()
-    );
-    for warning in &summary.warnings {
-        text += &format!("warning: {}\n", console::plain(warning));
-    }
-    for done in dir.done.values().filter(|done| done.verdict != Verdict::Valid) {
-        text += &format!(
-            "  {}: {}: {}\n",
-            done.name,
-            done.verdict,
-            console::plain(&done.reason)
-        );
-        if let Some(attempt) = done.worst_attempt() {
-            text += &format!("    reproduce: {}\n", attempt.command);
-        }
-    }
-    text.extend(
-        dir.blind_spots()
-            .map(|it| format!("warning: {}\n", console::line(&it))),
-    );
-    for (target, groups) in dir.groups() {
-        text += &format!("\nViolations of {}:\n{}\n", console::plain(target), groups.text());
-    }
-    let size = files::size(&dir.directory).map_or_else(|_| "?".into(), units::size);
-    text + &format!(
-        "in {} ({size}); see {}\n",
-        dir.directory.display(),
-        dir.directory.join(PAGE).display()
-    )
-}
-
 /// The result of a test, in one line.
 fn line(place: &str, done: &TestResult) -> String {
     let TestResult {
@@ -300,6 +256,7 @@ mod tests {
     use super::*;
     use crate::cli::tests::pretty;
     use crate::results::matrix::summary::tests::sample_matrix_run;
+    use crate::text::console;
     use crate::text::documented_formats::assert_documented;
 
     #[test]
@@ -316,8 +273,9 @@ mod tests {
             .done
             .iter()
             .map(|(&number, done)| line(&format!("{}/{}", number + 1, tests.len()), done) + "\n");
-        let text =
-            list(&dir.matrix, &[0, 1, 2, 3]) + &lines.collect::<String>() + &summary_text(&dir, &summary);
+        let text = list(&dir.matrix, &[0, 1, 2, 3])
+            + &lines.collect::<String>()
+            + &overview::text(&summary.overview(&dir));
         // The size depends on the length of the directory's name.
         let (text, size) = (
             fixed(console::plain(&text)),

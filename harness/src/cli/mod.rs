@@ -36,6 +36,8 @@ mod new;
 #[cfg(target_os = "linux")]
 mod node;
 #[cfg(target_os = "linux")]
+mod overview;
+#[cfg(target_os = "linux")]
 mod replay;
 mod report;
 #[cfg(target_os = "linux")]

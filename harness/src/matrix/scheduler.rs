@@ -1,6 +1,6 @@
 //! Runs the tests: in which order, how many at a time, and until when.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use partita_checker::Verdict;
@@ -33,15 +33,12 @@ pub(crate) fn run_all(
     finished: &dyn Fn(usize, &TestResult),
 ) -> anyhow::Result<()> {
     let deadline = dir.time_left().and_then(|left| Instant::now().checked_add(left));
-    let mut to_do: VecDeque<usize> = dir.to_do().into();
-    while let Some(&first) = to_do.front() {
-        let kind = dir.matrix.tests[first].kind;
-        let alike = to_do
-            .iter()
-            .take_while(|&&number| dir.matrix.tests[number].kind == kind)
-            .count();
-        let batch: Vec<usize> = to_do.drain(..alike).collect();
-        let jobs = match kind {
+    let tests = dir.matrix.tests.clone();
+    for batch in dir
+        .to_do()
+        .chunk_by(|&one, &next| tests[one].kind == tests[next].kind)
+    {
+        let jobs = match tests[batch[0]].kind {
             Kind::Run => dir.matrix.jobs,
             Kind::Simulation => 1,
         };
@@ -87,7 +84,7 @@ fn count_crashes_at_start(
 fn run_batch(
     dir: &mut MatrixDir,
     requests: &BTreeMap<usize, RunRequest>,
-    batch: Vec<usize>,
+    batch: &[usize],
     jobs: usize,
     deadline: Option<Instant>,
     finished: &dyn Fn(usize, &TestResult),
@@ -97,7 +94,7 @@ fn run_batch(
     let shrink_time = Duration::from_millis(dir.matrix.shrink_time_ms);
     let before = dir.done.clone();
     // Without canaries the other results prove nothing, so they run even after the time budget.
-    let to_run = batch.into_iter().filter(|&number| {
+    let to_run = batch.iter().copied().filter(|&number| {
         tests[number].canary.is_some() || deadline.is_none_or(|deadline| Instant::now() < deadline)
     });
     let work = |number: usize, job: &Job<(usize, TestResult)>| {

@@ -13,7 +13,7 @@ main > h1 { margin-top: 1rem } main > p, td p { margin: .3rem 0 } main > ul { pa
 th[scope=row] { font-weight: normal; white-space: normal } .dim { color: var(--soft) } .wide { overflow-x: auto }
 pre { white-space: pre-wrap; font: 12px/1.5 var(--mono) } td code { overflow-wrap: anywhere } td details, td details:last-of-type { border: 0 }
 .cell { min-width: 6rem; text-align: center; border: 1px solid var(--line) }
-.mark { border-radius: 10px; padding: 1px 8px; font-weight: 600; white-space: nowrap } :is(.head, .banner) .mark { padding: 0 }
+.mark { border-radius: 10px; padding: 1px 8px; font-weight: 600; white-space: nowrap } .banner .mark { padding: 0 }
 .bars { display: flex; flex-wrap: wrap; gap: 16px 40px; align-items: start; margin: 12px 0 } .bars table { width: auto }
 .bars caption { text-align: left; font-weight: 650 } .bars i { display: block; height: 10px; margin-top: 5px; background: var(--ok) }
 article { padding: 8px 0; border-bottom: 1px solid var(--line) } article h3 { margin: 0 } article p { margin: .3rem 0 } :is(article, .side) ul { padding-left: 1.2rem }

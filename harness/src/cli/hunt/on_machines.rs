@@ -6,22 +6,20 @@ use std::sync::Mutex;
 use std::sync::atomic::Ordering::Relaxed;
 
 use partita_checker::Verdict;
-use partita_stored_run::RunFile;
 use serde_json::json;
 
-use super::super::terminal::painted;
-use super::super::{Failure, last_run, print, print_json, print_painted, say};
+use super::super::{Failure, last_run, overview, print, print_json, print_painted, say};
 use super::{Arguments, publish};
 use crate::os::files;
-use crate::os::own_executable::{command, quoted_path};
+use crate::os::own_executable::command;
 use crate::plan::Plan;
 use crate::remote::Progress;
 use crate::results::nights::Night;
-use crate::results::{Overview, PAGE, RESULT, Row};
+use crate::results::{Overview, RESULT, Row};
 use crate::search::hunt::saved_state::Corpus;
 use crate::search::hunt::summary::minutes;
 use crate::search::hunt::{replays, shards};
-use crate::text::console::{json_result, plain};
+use crate::text::console::json_result;
 use crate::text::units::counted;
 use crate::triage::known;
 use crate::triage::show::Listing;
@@ -96,7 +94,6 @@ pub(super) fn main(
     let merged = shards::merge(&outcomes, target, work.shards, fetched.placements);
     let (verdict, reason) = shards::judge(&outcomes, work.shards, &merged);
     let warnings = Vec::from_iter(merged.version_warnings());
-    warnings.iter().for_each(|it| say(&format!("warning: {it}")));
     let tests = Vec::from_iter(outcomes.iter().map(|it| it.as_test(home, &merged)));
     let rows = tests.iter().zip(&outcomes).map(|(test, outcome)| Row {
         name: &test.name,
@@ -104,7 +101,7 @@ pub(super) fn main(
         is_canary: false,
         result: outcome.counts().then_some(test),
     });
-    publish(&Overview {
+    let result = Overview {
         command: "hunt",
         directory: home.into(),
         verdict,
@@ -122,7 +119,8 @@ pub(super) fn main(
         tests: rows.collect(),
         details: crash_points.text(),
         ..Overview::default()
-    });
+    };
+    publish(&result);
     let run = outcomes.iter().find_map(|outcome| outcome.run_dir.as_ref());
     run.inspect(|run| last_run::remember(run));
     if arguments.json {
@@ -132,19 +130,13 @@ pub(super) fn main(
         ));
         return Ok(verdict);
     }
-    print_painted(&format!("{}: {}\n", painted(verdict), plain(&reason)));
-    print(&crash_points.text());
+    print_painted(&overview::text(&result));
+    print(&result.details);
     if let Some(run) = run {
-        let shrink = command(&["shrink".into(), run.display().to_string()]);
         print(&format!(
-            "  shrink: {shrink}\n  report: {}\n",
-            quoted_path(&RunFile::Report.of(run))
+            "  shrink: {}\n",
+            command(&["shrink".into(), run.display().to_string()])
         ));
     }
-    print(&format!(
-        "  page: {}\n{}",
-        quoted_path(&home.join(PAGE)),
-        groups.text()
-    ));
     Ok(verdict)
 }
