@@ -293,10 +293,6 @@ pub(crate) fn counted(count: u64, noun: &str) -> String {
 /// The roles that a fault hit: `leader 2, follower 3 of 4` if it was confirmed on three of four followers.
 pub(crate) fn roles(count: &FaultCount) -> String {
     let text = |(role, took): (&String, &u64)| format!("{role} {took}");
-    if count.coverage.is_empty() {
-        // An older run.
-        return count.roles.iter().map(text).collect::<Vec<_>>().join(", ");
-    }
     let parts = count.coverage.iter().map(|(role, of)| match of.uncertain {
         0 => text((role, &of.took)),
         uncertain => format!("{role} {} of {}", of.took, of.took + uncertain),

@@ -26,6 +26,7 @@ impl Report<'_> {
     /// The first wrong step of a node, unless the harm that the report tells of came before it.
     pub(crate) fn first_step(&self) -> Option<(&Listed, &Analysis)> {
         let mut all = self
+            .summary
             .violations
             .iter()
             .filter_map(|it| Some((it, self.check_of(it)?)));
@@ -39,7 +40,7 @@ impl Report<'_> {
 
     /// The first violation, if the run had faults and it came before them all.
     pub(crate) fn before_all_faults(&self) -> Option<&Listed> {
-        let (first, history) = (self.violations.first()?, &self.history);
+        let (first, history) = (self.summary.violations.first()?, &self.history);
         // A step of a trace has the time of the clock's line before it. Each fault writes such a line when it is due.
         let begins = history.applied_faults().flat_map(|it| {
             let own = history
@@ -55,7 +56,7 @@ impl Report<'_> {
 
     /// For a run with several kinds of violations: a line for the first of each, indented if it can have followed from the one above.
     pub(crate) fn violation_lines(&self) -> Vec<(bool, String)> {
-        let all = &self.violations;
+        let all = &self.summary.violations;
         let is_first = |at: &usize| {
             all[..*at]
                 .iter()

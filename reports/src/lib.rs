@@ -59,7 +59,7 @@ pub use junit::junit;
 pub use markdown::markdown;
 pub use missing_failover::no_failover;
 pub use report::Report;
-pub use save_reports::{write, write_findings, write_loaded};
+pub use save_reports::{write, write_loaded};
 pub use svg::{order, svg};
 pub use terminal_summary::Screen;
 pub use terminal_summary::{Part, text, text_part};

@@ -1,4 +1,4 @@
-//! A run together with the findings of its checks, and `findings.json`, in which they are stored.
+//! A run together with the findings of its checks.
 
 use std::borrow::Cow;
 use std::ops::Deref;
@@ -8,31 +8,13 @@ use partita_checker::findings::{Findings, SqlLife};
 use partita_checker::{Analysis, Anomaly, Verdict};
 use partita_stored_run::cause::Clues;
 use partita_stored_run::timeline::Timeline;
-use partita_stored_run::{
-    FORMAT, Listed, LoadError, Run, RunFile, Summary, WARNINGS, old_run_formats, read_json, violations,
-};
-use serde::{Deserialize, Serialize};
+use partita_stored_run::{LoadError, Run, RunFile, Summary, WARNINGS};
 
 use crate::display;
 use crate::run_words::RunWords;
 
 /// How many figures of a check are shown.
 const FIGURES_MAX: usize = 20;
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct StoredFindings {
-    format: u32,
-    checks: Vec<Findings>,
-}
-
-impl StoredFindings {
-    pub(crate) fn of(findings: &[Findings]) -> StoredFindings {
-        StoredFindings {
-            format: FORMAT,
-            checks: findings.iter().map(Findings::bounded).collect(),
-        }
-    }
-}
 
 /// A run and the findings of its checks: all that the formats render. Functions such as [`html`](fn@crate::html) make one with
 /// [`Report::of`].
@@ -43,7 +25,6 @@ pub struct Report<'a> {
     /// Why the stored findings could not be used.
     problem: Option<LoadError>,
     pub(crate) clues: Clues,
-    pub(crate) violations: Vec<Listed>,
     timeline: OnceLock<Timeline>,
 }
 
@@ -62,7 +43,6 @@ impl<'a> Report<'a> {
             run,
             findings: findings.into(),
             clues: Clues::of(run),
-            violations: violations::read(run),
             timeline: OnceLock::new(),
             problem: None,
         }
@@ -71,20 +51,11 @@ impl<'a> Report<'a> {
     /// With the findings in the run's directory. For a run without them, the checker makes them again, with the options that
     /// runs have. For a history that was checked with others, use [`Report::new`].
     pub fn of(run: &'a Run) -> Report<'a> {
-        let is_stored = run.judged && !run.directory.as_os_str().is_empty();
-        let read = is_stored.then(|| read_json::<StoredFindings>(&RunFile::Findings.of(&run.directory)));
-        let (findings, problem) = match read {
-            Some(Ok(Some(stored))) => (stored.checks, None),
-            other => (
-                old_run_formats::findings(&run.summary, &run.history),
-                other.and_then(Result::err),
-            ),
-        };
+        let (findings, problem) = run.findings();
         Report {
             run,
             findings: findings.into(),
             clues: Clues::of(run),
-            violations: violations::read(run),
             timeline: OnceLock::new(),
             problem,
         }

@@ -1,13 +1,11 @@
 //! Writes the reports of a run into its directory.
 
-use std::fs::{self, File};
-use std::io::Write as _;
+use std::panic::resume_unwind;
 use std::path::{Path, PathBuf};
 
-use partita_checker::findings::Findings;
-use partita_stored_run::{LoadError, Run, RunFile, load};
+use partita_stored_run::{LoadError, Run, RunFile, compression, load};
 
-use crate::report::{Report, StoredFindings};
+use crate::report::Report;
 
 /// Reads a run directory, and writes its reports into it: see [`write_loaded`].
 ///
@@ -31,31 +29,32 @@ impl Report<'_> {
     #[doc(hidden)]
     pub fn write(&self) -> Result<PathBuf, LoadError> {
         let directory = &self.directory;
-        replace(&RunFile::Junit.of(directory), &self.junit())?;
+        RunFile::Junit.write(directory, self.junit())?;
         if let Some(picture) = crate::svg::anomaly_svg(self, self.timeline()) {
-            replace(&RunFile::Anomaly.of(directory), &picture)?;
+            RunFile::Anomaly.write(directory, picture)?;
         }
-        let path = RunFile::Report.of(directory);
-        replace(&path, &self.html())?;
-        Ok(path)
+        RunFile::Report.write(directory, self.html())?;
+        Ok(RunFile::Report.of(directory))
     }
-}
 
-/// Writes `findings.json`.
-#[doc(hidden)]
-pub fn write_findings(directory: &Path, findings: &[Findings]) -> Result<(), LoadError> {
-    let path = RunFile::Findings.of(directory);
-    let text = serde_json::to_string(&StoredFindings::of(findings));
-    replace(&path, &text.map_err(|error| LoadError::io(&path)(error.into()))?)
-}
-
-/// Writes a file such that readers see either what was there before or all of the new text.
-fn replace(path: &Path, text: &str) -> Result<(), LoadError> {
-    let mut unfinished = path.as_os_str().to_owned();
-    unfinished.push(".tmp");
-    let unfinished = PathBuf::from(unfinished);
-    File::create(&unfinished)
-        .and_then(|mut file| file.write_all(text.as_bytes()))
-        .and_then(|()| fs::rename(&unfinished, path))
-        .map_err(LoadError::io(path))
+    /// Writes the reports of a run that has just ended. Meanwhile its records are compressed, for as long as the result of
+    /// `time_compression` lives.
+    ///
+    /// # Errors
+    /// When a file can't be written.
+    pub fn write_and_pack<T>(
+        &self,
+        time_compression: impl FnOnce() -> T + Send,
+    ) -> Result<PathBuf, LoadError> {
+        let directory = &self.directory;
+        std::thread::scope(|scope| {
+            let packed = scope.spawn(|| {
+                let _timer = time_compression();
+                compression::pack(directory).map_err(LoadError::unwritable(directory))
+            });
+            let report = self.write()?;
+            packed.join().unwrap_or_else(|panic| resume_unwind(panic))?;
+            Ok(report)
+        })
+    }
 }

@@ -6,12 +6,9 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use crate::diagram::TRAFFIC;
-use crate::hit::{self, Hit};
-use crate::{Run, RunFile, old_run_formats, read_json, read_records, resources, traffic};
+use crate::hit::Hit;
+use crate::{Run, RunFile, read_json, read_records, resources, traffic};
 
-/// The file that marks a run which shrinking has kept.
-pub const FILE: &str = "cause.json";
 /// What `shrink` and `hunt` leave in the directory of the original run.
 pub const SMALL_PLAN: &str = "small-plan.toml";
 /// What stands for all clients among the names of nodes.
@@ -64,27 +61,10 @@ pub fn digest(plan: &str) -> String {
 /// The kept run of this run's smallest plan. Others may be left from an earlier search, or belong to another symptom.
 pub fn kept_run(run: &Path) -> Option<PathBuf> {
     let small = digest(&fs::read_to_string(run.join(SMALL_PLAN)).ok()?);
-    let is_kept = |folder: &PathBuf| matches!(read_json::<Cause>(&folder.join(FILE)), Ok(Some(it)) if it.plan_sha256 == small);
+    let is_kept = |folder: &PathBuf| matches!(read_json::<Cause>(&RunFile::Cause.of(folder)), Ok(Some(it)) if it.plan_sha256 == small);
     let folders = fs::read_dir(run).ok()?.flatten().map(|it| it.path());
     // A link could lead a bug report to pack files from outside the run.
     folders.filter(|it| !it.is_symlink()).filter(is_kept).max()
-}
-
-/// The part of `liveness.json` that is drawn.
-#[derive(Debug, Default, Deserialize)]
-pub struct Liveness {
-    pub longest_outage: Option<std::ops::Range<u64>>,
-}
-
-/// The part of `evidence.json` that figures depend on.
-#[derive(Deserialize)]
-struct Evidence {
-    load: Option<Load>,
-}
-
-#[derive(Deserialize)]
-struct Load {
-    stopped_at: Option<u64>,
 }
 
 /// All of it, for one run.
@@ -95,9 +75,6 @@ pub struct Clues {
     pub hits: Vec<Hit>,
     pub traffic: Vec<traffic::Message>,
     pub resources: Vec<resources::Sample>,
-    pub liveness: Liveness,
-    /// When the clients were told to stop, on the run's clock.
-    pub load_ended: Option<u64>,
     /// The folder of the run that shrinking has made of this one.
     pub shrunk: Option<String>,
     /// What could not be read.
@@ -107,17 +84,16 @@ pub struct Clues {
 impl Clues {
     pub fn of(run: &Run) -> Clues {
         let (mut clues, directory) = (Clues::default(), &run.directory);
-        clues.load_ended = old_run_formats::load_ended(&run.summary);
         if run.plan.is_none() || directory.as_os_str().is_empty() {
             return clues;
         }
-        match read_json(&directory.join(FILE)) {
+        match read_json(&RunFile::Cause.of(directory)) {
             Ok(cause) => clues.cause = cause,
             Err(error) => clues
                 .notes
                 .push(format!("The results of shrinking are left out: {error}.")),
         }
-        match read_records(&directory.join(hit::FILE), &mut clues.notes) {
+        match read_records(&RunFile::Hits.of(directory), &mut clues.notes) {
             Ok(hits) => clues.hits = hits,
             Err(error) => clues
                 .notes
@@ -129,25 +105,11 @@ impl Clues {
                 .notes
                 .push(format!("The nodes' resources are left out: {error}.")),
         }
-        match read_records(&directory.join(TRAFFIC), &mut clues.notes) {
+        match read_records(&RunFile::Traffic.of(directory), &mut clues.notes) {
             Ok(traffic) => clues.traffic = traffic,
             Err(error) => clues
                 .notes
                 .push(format!("The messages between nodes are left out: {error}.")),
-        }
-        match read_json(&RunFile::Liveness.of(directory)) {
-            Ok(liveness) => clues.liveness = liveness.unwrap_or_default(),
-            Err(error) => clues
-                .notes
-                .push(format!("The longest outage is not drawn: {error}.")),
-        }
-        match read_json::<Evidence>(&RunFile::Evidence.of(directory)) {
-            Ok(evidence) => {
-                clues.load_ended = evidence.and_then(|it| it.load?.stopped_at).or(clues.load_ended)
-            }
-            Err(error) => clues
-                .notes
-                .push(format!("The run's evidence is left out: {error}.")),
         }
         clues.shrunk = kept_run(directory).and_then(|it| Some(it.file_name()?.to_str()?.to_owned()));
         clues

@@ -26,7 +26,7 @@ const BUFFER_BYTES: usize = 1 << 20;
 
 /// This file or its compressed form, whichever exists; the plain one if both do.
 pub fn find(path: &Path) -> Option<PathBuf> {
-    [path.to_owned(), with(path, ".gz")]
+    [path.to_owned(), with(path, ".gz"), with(path, ".zst")]
         .into_iter()
         .find(|path| path.is_file())
 }

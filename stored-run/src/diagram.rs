@@ -2,8 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The file with the messages between the servers of a run in virtual time. Their lanes are its nodes.
-pub const TRAFFIC: &str = "traffic.jsonl";
 /// A message that takes so long is called late.
 pub const LATE_US: u64 = 100_000;
 

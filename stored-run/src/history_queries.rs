@@ -1,6 +1,6 @@
 //! Small queries on the operations and fault events of a history.
 
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, Operation};
+use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, Operation, Value};
 
 /// When an operation completed, or when it was invoked if it never completed.
 pub fn ended(operation: &Operation<'_>) -> u64 {
@@ -27,5 +27,14 @@ pub fn were(fault: &FaultEvent) -> String {
     match &fault.value.effect {
         Some(effect) if !effect.nodes_were.is_empty() => effect.nodes_were.clone(),
         _ => format!("hit by {}", fault.f),
+    }
+}
+
+/// The value that an operation puts into a register or a list.
+pub fn written<'a>(operation: &Operation<'a>) -> Option<&'a Value> {
+    match operation.f {
+        "write" | "append" => Some(operation.input),
+        "cas" => operation.input.items().get(1),
+        _ => None,
     }
 }

@@ -2,9 +2,6 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The name of that file.
-pub const FILE: &str = "hits.jsonl";
-
 /// One thing that a fault has done.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Hit {

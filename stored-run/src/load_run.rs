@@ -1,26 +1,28 @@
-//! Reads a run directory.
+//! Loads all of a run that reports are made from.
 
 use std::fs::{self, File};
-use std::io::{self, BufReader, Read, Seek, SeekFrom};
+use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
 use partita_checker::{Analysis, Anomaly, Verdict};
-use partita_history::{History, Operation, ReadError, jsonl};
+use partita_history::{History, Operation};
 
-use crate::compression::{self, Lines};
 use crate::diagram::Diagram;
+use crate::evidence::Evidence;
+use crate::read::{is_absent, open_file, read_history, read_text};
 use crate::shown_group::narrow;
-use crate::{Metric, RunFile, Summary, old_run_formats, summary_from_history};
+use crate::{
+    LoadError, Metric, NODE_LOG, NODES, RunFile, StoredRun, Summary, open, read_json, read_records,
+    summary_from_history, upgrade,
+};
 
 /// How many lines of the end of a node's log are kept.
 const LOG_LINES_MAX: usize = 400_000;
 /// How far from its end a node's log is read, in bytes. A run shortens a longer one to what matters.
 const LOG_BYTES_MAX: u64 = 16 << 20;
-/// The most that is read of `verdict.json`, `metrics.jsonl` or `plan.toml`, in bytes.
-const TEXT_BYTES_MAX: u64 = 256 << 20;
 
 /// Everything that a report is made from.
-#[derive(Clone, Debug, Default, PartialEq)]
+#[derive(Clone, Debug, Default)]
 pub struct Run {
     /// The run directory, as it was given.
     pub directory: PathBuf,
@@ -28,6 +30,8 @@ pub struct Run {
     pub summary: Summary,
     /// Whether there was a `verdict.json`.
     pub judged: bool,
+    /// What the run saw beside its history; empty for a history without a run.
+    pub evidence: Evidence,
     /// The history; empty if there was none.
     pub history: History,
     /// The status samples of the nodes, in the order of the file.
@@ -38,7 +42,7 @@ pub struct Run {
     pub logs: Vec<NodeLog>,
     /// The messages of a simulated run.
     pub messages: Option<Diagram>,
-    /// Linearizations of a valid history, as SVGs from [`order`](crate::order).
+    /// Linearizations of a valid history, as SVGs.
     pub orders: Vec<String>,
     /// Notes on files that were missing or truncated.
     pub notes: Vec<String>,
@@ -55,59 +59,23 @@ pub struct NodeLog {
     pub cut: bool,
 }
 
-/// Why a run directory could not be read, or its report could not be written.
-#[derive(Debug, thiserror::Error)]
-pub enum LoadError {
-    /// The directory holds no file of a run.
-    #[error("{}: is not a run directory (it has no plan.toml, history.jsonl or verdict.json)", .0.display())]
-    NotARun(PathBuf),
-    /// A file could not be read or written.
-    #[error("{}: {source}", path.display())]
-    Io {
-        /// The file.
-        path: PathBuf,
-        /// What went wrong.
-        source: io::Error,
-    },
-    /// A history does not parse.
-    #[error("{}: {source}", path.display())]
-    History {
-        /// The file.
-        path: PathBuf,
-        /// Where, and what was expected.
-        source: ReadError,
-    },
-    /// Another file does not parse.
-    #[error("{}: line {line}, column {column}: {message}", path.display())]
-    Json {
-        /// The file.
-        path: PathBuf,
-        /// The line, from 1.
-        line: usize,
-        /// The column, from 1.
-        column: usize,
-        /// What was wrong.
-        message: String,
-    },
-}
-
-impl LoadError {
-    /// Turns an I/O error into one that names the file.
-    pub fn io(path: &Path) -> impl Fn(io::Error) -> LoadError + Copy {
-        move |source| LoadError::Io {
-            path: path.to_owned(),
-            source,
-        }
-    }
-}
-
-/// Reads a run directory. Files that a killed run had not yet written may be missing, and the last line of a
-/// `.jsonl` file may be cut short; [`Run::notes`] then says so. Those files may be [packed](crate::compression).
+/// [Opens](open) a run, and reads all of it. Files that a killed run had not yet written may be missing, and the last line of a
+/// `.jsonl` file may be cut short; [`Run::notes`] then says so.
 ///
 /// # Errors
-/// When the directory holds no run, or one of its files can't be read or does not parse.
+/// As [`open`], and when a file can't be read or does not parse.
 pub fn load(directory: &Path) -> Result<Run, LoadError> {
-    read(directory).map(narrow)
+    let (stored, mut notes) = (open(directory)?, Vec::new());
+    let mut history = stored.history(&mut notes)?.unwrap_or_else(|| {
+        notes.push("history.jsonl is missing: no operation was recorded.".to_owned());
+        History::default()
+    });
+    if history.faults.is_empty()
+        && let Some(faults) = read_history(&RunFile::Faults.of(directory), &mut notes)?
+    {
+        history.faults = faults.faults;
+    }
+    read_rest(stored, history, notes)
 }
 
 /// Like [`load`], for a run whose summary and history are already in memory.
@@ -115,192 +83,40 @@ pub fn load(directory: &Path) -> Result<Run, LoadError> {
 /// # Errors
 /// As [`load`].
 pub fn load_judged(directory: &Path, summary: Summary, history: History) -> Result<Run, LoadError> {
-    read_rest(directory, summary, true, history, Vec::new()).map(narrow)
-}
-
-fn read(directory: &Path) -> Result<Run, LoadError> {
-    let at = |name: &str| directory.join(name);
-    if ![
-        RunFile::Plan.name(),
-        RunFile::History.name(),
-        RunFile::Verdict.name(),
-    ]
-    .iter()
-    .any(|name| compression::find(&at(name)).is_some())
-    {
-        return Err(LoadError::NotARun(directory.to_owned()));
-    }
-    let mut notes = Vec::new();
-    let mut history = read_history(&at(RunFile::History.name()), &mut notes)?.unwrap_or_else(|| {
-        notes.push("history.jsonl is missing: no operation was recorded.".to_owned());
-        History::default()
-    });
-    if history.faults.is_empty()
-        && let Some(faults) = read_history(&at(RunFile::Faults.name()), &mut notes)?
-    {
-        history.faults = faults.faults;
-    }
-    let (summary, judged) = match read_text(&at(RunFile::Verdict.name()))? {
-        Some(text) => {
-            let summary = serde_json::from_str(&text)
-                .map_err(|error| json_error(&at(RunFile::Verdict.name()), &error))?;
-            (summary, true)
-        }
-        None => (summary_from_history::summary(directory, &history), false),
+    let stored = StoredRun {
+        verdict: Some(summary),
+        ..open(directory)?
     };
-    read_rest(directory, summary, judged, history, notes)
+    read_rest(stored, history, Vec::new())
 }
 
-/// Reads everything but the summary and the history.
-pub(crate) fn read_rest(
-    directory: &Path,
-    mut summary: Summary,
-    judged: bool,
-    mut history: History,
-    mut notes: Vec<String>,
-) -> Result<Run, LoadError> {
-    let at = |name: &str| directory.join(name);
-    old_run_formats::fill_in(&mut summary);
-    old_run_formats::fill_in_effects(&mut history.faults);
-    let metrics = read_records(&at(RunFile::Metrics.name()), &mut notes)?;
-    let plan = read_text(&at(RunFile::Plan.name()))?;
+fn read_rest(stored: StoredRun, mut history: History, mut notes: Vec<String>) -> Result<Run, LoadError> {
+    let (directory, judged) = (stored.directory, stored.verdict.is_some());
+    let mut summary = (stored.verdict).unwrap_or_else(|| summary_from_history::summary(&directory, &history));
+    upgrade::add_effects(&mut history.faults);
     if summary.tested.is_none() {
-        // Older builds did not store it, and neither do killed runs.
         summary.tested = summary
             .effort()
             .strength(&summary.checks, &history)
             .map(Into::into);
     }
-    let messages = read_json(&at(RunFile::Messages.name()))?;
+    notes.extend(stored.notes);
+    let metrics = read_records(&RunFile::Metrics.of(&directory), &mut notes)?;
     check_references(&summary, &history, &mut notes);
-    check_explained(directory, &summary, &mut notes);
-    let logs = read_logs(&at("nodes"), &summary.nodes, &mut notes)?;
-    Ok(Run {
-        directory: directory.to_owned(),
+    check_explained(&directory, &summary, &mut notes);
+    Ok(narrow(Run {
+        plan: read_text(&RunFile::Plan.of(&directory))?,
+        messages: read_json(&RunFile::Messages.of(&directory))?,
+        logs: read_logs(&directory.join(NODES), &summary.nodes, &mut notes)?,
+        evidence: stored.evidence,
+        orders: Vec::new(),
+        directory,
         summary,
         judged,
         history,
         metrics,
-        plan,
-        logs,
-        messages,
-        orders: Vec::new(),
         notes,
-    })
-}
-
-/// Reads only the history of a run, which may be truncated; none if there is none.
-///
-/// # Errors
-/// When it can't be read or does not parse.
-pub fn history(directory: &Path) -> Result<Option<History>, LoadError> {
-    read_history(&RunFile::History.of(directory), &mut Vec::new())
-}
-
-/// Whether the error means that there is no such file.
-fn is_absent(error: &io::Error) -> bool {
-    use io::ErrorKind::{IsADirectory, NotADirectory, NotFound};
-    matches!(error.kind(), NotFound | NotADirectory | IsADirectory)
-}
-
-/// Opens a file; none if there is no such file.
-fn open(path: &Path) -> Result<Option<File>, LoadError> {
-    match File::open(path) {
-        // Some systems open directories as well.
-        Ok(file) if file.metadata().is_ok_and(|metadata| metadata.is_dir()) => Ok(None),
-        Ok(file) => Ok(Some(file)),
-        Err(error) if is_absent(&error) => Ok(None),
-        Err(source) => Err(LoadError::io(path)(source)),
-    }
-}
-
-fn read_text(path: &Path) -> Result<Option<String>, LoadError> {
-    let Some(lines) = open_lines(path)? else {
-        return Ok(None);
-    };
-    let mut bytes = Vec::new();
-    lines
-        .take(TEXT_BYTES_MAX)
-        .read_to_end(&mut bytes)
-        .map_err(LoadError::io(path))?;
-    Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
-}
-
-/// Opens a plain or compressed file; none if there is no such file.
-fn open_lines(path: &Path) -> Result<Option<Lines>, LoadError> {
-    let path = compression::find(path).unwrap_or_else(|| path.to_owned());
-    let Some(file) = open(&path)? else {
-        return Ok(None);
-    };
-    Lines::of(file).map(Some).map_err(LoadError::io(&path))
-}
-
-fn read_history(path: &Path, notes: &mut Vec<String>) -> Result<Option<History>, LoadError> {
-    let Some(mut lines) = open_lines(path)? else {
-        return Ok(None);
-    };
-    let history = jsonl::read(BufReader::with_capacity(1 << 20, &mut lines), true);
-    let history = history.map_err(|source| LoadError::History {
-        path: compression::find(path).unwrap_or_else(|| path.to_owned()),
-        source,
-    })?;
-    if !lines.ended_whole() {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        notes.push(format!(
-            "The last line of {name} may have been cut short. If so, it is left out."
-        ));
-    }
-    Ok(Some(history))
-}
-
-/// Metrics and hits are optional, so a line that does not parse is skipped with a note.
-pub fn read_records<T: serde::de::DeserializeOwned>(
-    path: &Path,
-    notes: &mut Vec<String>,
-) -> Result<Vec<T>, LoadError> {
-    let text = read_text(path)?.unwrap_or_default();
-    let mut records = Vec::new();
-    let (mut bad, mut first_bad) = (0, None);
-    for (index, line) in text.split_inclusive('\n').enumerate() {
-        // A line without its newline is what a killed writer leaves.
-        let Some(line) = line.strip_suffix('\n') else {
-            break;
-        };
-        if line.trim().is_empty() {
-            continue;
-        }
-        match serde_json::from_str(line) {
-            Ok(record) => records.push(record),
-            Err(error) => {
-                bad += 1;
-                first_bad.get_or_insert((index + 1, error));
-            }
-        }
-    }
-    if let Some((line, error)) = first_bad {
-        notes.push(format!(
-            "{} of {} left out, the first of them line {line}: {error}.",
-            partita_history::counted(bad, "unreadable line"),
-            path.file_name().unwrap_or_default().to_string_lossy(),
-        ));
-    }
-    Ok(records)
-}
-
-pub fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Result<Option<T>, LoadError> {
-    let parse = |text: String| serde_json::from_str(&text).map_err(|error| json_error(path, &error));
-    read_text(path)?.map(parse).transpose()
-}
-
-/// An error with the position in the file.
-fn json_error(path: &Path, error: &serde_json::Error) -> LoadError {
-    let full = error.to_string();
-    LoadError::Json {
-        path: path.to_owned(),
-        line: error.line(),
-        column: error.column(),
-        message: full.split(" at line ").next().unwrap_or_default().to_owned(),
-    }
+    }))
 }
 
 /// Adds a note if the verdict refers to operations that the history does not have.
@@ -350,7 +166,7 @@ fn read_logs(directory: &Path, nodes: &[String], notes: &mut Vec<String>) -> Res
             .to_string_lossy()
             .into_owned();
         // Nodes may have left anything here, even a pipe, which would wait for a writer.
-        let file = path.join("node.log");
+        let file = path.join(NODE_LOG);
         match file.is_file().then(|| read_log(&file, node)) {
             Some(Ok(log)) => logs.extend(log),
             Some(Err(error)) => notes.push(format!("A log is left out: {error}.")),
@@ -378,7 +194,7 @@ pub(crate) fn log_end(mut file: File) -> io::Result<(u64, Vec<u8>)> {
 }
 
 fn read_log(path: &Path, node: String) -> Result<Option<NodeLog>, LoadError> {
-    let Some(file) = open(path)? else {
+    let Some(file) = open_file(path)? else {
         return Ok(None);
     };
     let (start, bytes) = log_end(file).map_err(LoadError::io(path))?;
@@ -405,7 +221,7 @@ impl Run {
         command: String,
         notes: Vec<String>,
     ) -> Run {
-        old_run_formats::fill_in_effects(&mut history.faults);
+        upgrade::add_effects(&mut history.faults);
         let mut summary = summary_from_history::summary(file, &history);
         summary.verdict = analysis.verdict;
         summary.exit_code = analysis.verdict.exit_code();

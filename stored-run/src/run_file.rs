@@ -2,13 +2,19 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::compression;
+
 /// A file of a run. `docs/reference/formats.md` has the members of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RunFile {
+    /// The version of the directory, and the lengths of its files.
+    Manifest,
     /// All that is needed to repeat the run.
     Plan,
     /// The run's own copy of the target's definition.
     Definition,
+    /// What a simulated run has in place of a plan.
+    Scenario,
     History,
     /// The fault events of the history alone.
     Faults,
@@ -20,8 +26,10 @@ pub enum RunFile {
     Trace,
     /// What was expected of the run, and what it saw beside the files above.
     Evidence,
-    /// Crashes, logged errors and other things that name a violation.
-    Circumstances,
+    /// The single events of faults.
+    Hits,
+    /// The messages between the servers of a run in virtual time.
+    Traffic,
     /// The moment at which a run stopped at its first violation.
     Violation,
     TestCases,
@@ -31,6 +39,8 @@ pub enum RunFile {
     Figures,
     /// The diagram of the last messages.
     Messages,
+    /// What shrinking has shown, in a run that it has kept.
+    Cause,
     Report,
     Junit,
     /// The drawing of the clearest anomaly.
@@ -50,7 +60,11 @@ impl RunFile {
             RunFile::Resources => "resources.jsonl",
             RunFile::Trace => "trace.jsonl",
             RunFile::Evidence => "evidence.json",
-            RunFile::Circumstances => "circumstances.json",
+            RunFile::Manifest => "partita-run.json",
+            RunFile::Scenario => "scenario.json",
+            RunFile::Hits => "hits.jsonl",
+            RunFile::Traffic => "traffic.jsonl",
+            RunFile::Cause => "cause.json",
             RunFile::Violation => "violation.json",
             RunFile::TestCases => "lives.json",
             RunFile::Verdict => "verdict.json",
@@ -69,8 +83,26 @@ impl RunFile {
         run.join(self.name())
     }
 
-    /// Whether this run has it, plain or compressed.
-    pub fn is_in(self, run: &Path) -> bool {
-        self.of(run).is_file() || run.join(format!("{}.gz", self.name())).is_file()
+    /// Its path in this run, plain or compressed, if the run has it.
+    pub fn find(self, run: &Path) -> Option<PathBuf> {
+        compression::find(&self.of(run))
     }
+
+    pub fn is_in(self, run: &Path) -> bool {
+        self.find(run).is_some()
+    }
+}
+
+/// The folder of the nodes' own directories.
+pub const NODES: &str = "nodes";
+/// A node's log, in its own directory.
+pub const NODE_LOG: &str = "node.log";
+
+/// A node's own directory.
+pub fn node_directory(run: &Path, node: &str) -> PathBuf {
+    run.join(NODES).join(node)
+}
+
+pub fn node_log(run: &Path, node: &str) -> PathBuf {
+    node_directory(run, node).join(NODE_LOG)
 }

@@ -4,14 +4,14 @@ use std::borrow::Cow;
 
 use crate::groups::named;
 use crate::node_record::{Entry, Event, NodeRecord};
-use crate::{Metric, Run, violations};
+use crate::{Metric, Run};
 
 /// The fact that says which group that is.
 pub const SHOWN: &str = "group shown";
 
 /// The group of the first violation that has one, and the others that it has hit.
 pub fn of_violation(run: &Run) -> Vec<String> {
-    let mut all = violations::read(run).into_iter().map(|it| it.groups);
+    let mut all = run.summary.violations.iter().map(|it| it.groups.clone());
     all.find(|it| !it.is_empty()).unwrap_or_default()
 }
 

@@ -1,23 +1,4 @@
-//! The files of a run directory. The harness writes them, and reports are made from nothing else.
-//!
-//! ```text
-//! plan.toml        all that is needed to repeat the run
-//! history.jsonl    every event, in order           (crate partita-history)
-//! faults.jsonl     the fault events alone
-//! metrics.jsonl    one [`Metric`] a line
-//! resources.jsonl  the memory, descriptors and threads of the nodes
-//! nodes.jsonl      all that the nodes have said, for the checks of a cluster
-//! liveness.json    when a majority was healthy, and its longest outage
-//! evidence.json    what the run was to do, and what it saw beside the above
-//! verdict.json     one [`Summary`]
-//! findings.json    what the checks found besides their verdicts
-//! violation.json   if the run stopped at its first violation: its time, and the status of the nodes
-//! messages.json    the last messages of a simulated run: one [`crate::diagram::Diagram`]
-//! nodes/<name>/    the node's log (node.log) and files; after anything but a plain pass, diagnostics/ and data-at-crash/
-//! report.html      made from the above, as are junit.xml and, after a violation, anomaly.svg
-//! ```
-//!
-//! When a run is over, `history.jsonl`, `metrics.jsonl`, `nodes.jsonl` and `resources.jsonl` are compressed ([`crate::compression`]).
+//! `verdict.json`: the verdict of a run, and what it tested.
 
 mod weak_pass_advice;
 
@@ -27,6 +8,7 @@ use partita_checker::{Analysis, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::measures::FaultTally;
+use crate::{Details, Listed};
 
 /// The version of every JSON form: `verdict.json`, `run --json`, `check --json`. It grows when a member changes its
 /// meaning or goes away; members may be added at any time.
@@ -75,6 +57,18 @@ pub const CRASH: &str = "crash";
 pub const STACK: &str = "stack";
 /// The fact of a run whose plan is the result of shrinking.
 pub const SHRUNK_PLAN: &str = "shrunk plan";
+
+/// The fact of a run whose work may still have been in flight at its final reads.
+pub const NOT_SETTLED: &str = "not settled";
+/// The fact of a run that says why what its last reads lack may only be late.
+pub const NOT_CONVERGED: &str = "not converged";
+
+/// The fact that names a failed recovery.
+pub const NOT_RECOVERED: &str = "not recovered";
+/// The fact that holds the wall-clock time at the start of the run. [`Summary::time_zero_us`] has the same as a number.
+pub const TIME_ZERO: &str = "time zero";
+/// The fact that holds the time on the run's clock at which the final reads began, as `12345 ms`.
+pub const FINAL_READS_BEGAN: &str = "final reads began";
 
 /// The start of the name of each fact that says what a pass does not cover. The rest is the subject, as in `not checked: replicas`.
 const GAP: &str = "not checked: ";
@@ -133,6 +127,11 @@ pub struct Summary {
     pub facts: BTreeMap<String, String>,
     /// How long each phase of the run took, in the order in which they began. Some overlap.
     pub phases: Vec<Phase>,
+    /// What the checks have found, in the order of time. A simulation and a bare history list none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub violations: Vec<Listed>,
+    #[serde(skip_serializing_if = "Details::is_empty")]
+    pub details: Details,
 }
 
 /// A phase of a run.
@@ -190,8 +189,10 @@ impl Summary {
     /// Records something that a pass does not cover.
     pub fn add_gap(&mut self, subject: &str, what: &str) {
         let gaps = self.facts.entry(format!("{GAP}{subject}")).or_default();
-        gaps.push_str(if gaps.is_empty() { "" } else { "; " });
-        gaps.push_str(what);
+        if !gaps.contains(what) {
+            gaps.push_str(if gaps.is_empty() { "" } else { "; " });
+            gaps.push_str(what);
+        }
     }
 
     /// What a pass does not cover, by subject.

@@ -1,10 +1,7 @@
 //! The violations of a run in the order of time, as the harness lists them in `verdict.json`.
 
-use partita_checker::Verdict;
 use partita_history::{clock, printable};
 use serde::{Deserialize, Serialize};
-
-use crate::{Run, RunFile, read_json};
 
 /// One violation, whichever check has found it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,16 +36,4 @@ impl Listed {
             place => format!("{} ({place})", self.name),
         }
     }
-}
-
-/// There are none for a simulation, a bare history, and a run of an earlier version.
-pub fn read(run: &Run) -> Vec<Listed> {
-    #[derive(Deserialize)]
-    struct Stored {
-        violations: Vec<Listed>,
-    }
-    let is_stored =
-        run.judged && run.summary.verdict == Verdict::Invalid && !run.directory.as_os_str().is_empty();
-    let stored = is_stored.then(|| read_json::<Stored>(&RunFile::Verdict.of(&run.directory)).ok()?);
-    stored.flatten().map_or(Vec::new(), |it| it.violations)
 }

@@ -1,15 +1,13 @@
 //! Chooses the model and the assumptions for a recorded history, and explains these choices with the options that
 //! change them.
 
-use std::path::PathBuf;
-
 use anyhow::anyhow;
 use partita_checker::interpret::{self, Alternative, Interpreted, ModelMismatch, Note};
 use partita_checker::{Analysis, InputError, Model, Options};
 use partita_history::{History, Value};
 
-use crate::judge::evidence::Evidence;
 use crate::text::units;
+use partita_stored_run::StoredRun;
 
 /// At most this many processes are named.
 const NAMED_MAX: usize = 20;
@@ -27,7 +25,7 @@ pub(crate) struct Interpretation {
     /// Whether all checks of that run are wanted, and not one model.
     pub(crate) has_all_checks: bool,
     /// The directory and the evidence of that run, if it has stored any.
-    pub(crate) run: Option<(PathBuf, Evidence)>,
+    pub(crate) run: Option<StoredRun>,
     pub(crate) options: Options,
     pub(crate) nothing_succeeded_under_faults: bool,
     /// How the history was interpreted, one sentence each.

@@ -17,12 +17,13 @@ use super::find_history::{self, Location};
 use super::initial::Initial;
 use super::restore_maelstrom_polls;
 use super::run_settings::RunSettings;
-use crate::judge::evidence::Evidence;
 use crate::judge::trace_file::{FIRST_BYTES, Trace};
 use crate::registry::consistency::Consistency;
 use crate::registry::name_lookup::{self, unknown};
 use crate::script;
 use crate::verdict::failure::Failure;
+use partita_stored_run::evidence::Extent;
+use partita_stored_run::{StoredRun, looks_like_run};
 
 /// The name that stands for standard input.
 const STDIN: &str = "-";
@@ -77,7 +78,7 @@ struct Recorded {
     settings: RunSettings,
     /// Whether it is the complete history of a run.
     is_of_run: bool,
-    run: Option<(PathBuf, Evidence)>,
+    run: Option<StoredRun>,
     /// What a store of Jepsen or Maelstrom says about it.
     stored: StoredTest,
 }
@@ -289,6 +290,10 @@ impl InputOptions {
             let history = format::read(self.stdin(), format, &options).context("standard input")?;
             return Ok(foreign(history));
         }
+        // A run whose history is missing may have other runs inside it.
+        let named = looks_like_run(path)
+            .then(|| partita_stored_run::open(path))
+            .transpose()?;
         let file = match find_history::find(path)? {
             Location::History { file, note } => {
                 note.iter().for_each(|note| say(note));
@@ -298,9 +303,14 @@ impl InputOptions {
         };
         let directory = file.parent().unwrap_or(Path::new(""));
         let is_whole = find_history::name_of(&file).starts_with(RunFile::History.name());
-        let evidence = Evidence::of(directory)?;
+        let run = match named.filter(|_| directory == path) {
+            Some(run) => Some(run),
+            None if is_whole && looks_like_run(directory) => Some(partita_stored_run::open(directory)?),
+            None => (partita_stored_run::open(directory).ok())
+                .filter(|it| looks_like_run(directory) || it.evidence.extent == Extent::Results),
+        };
         options.cut_short =
-            RunFile::Plan.is_in(directory) && !RunFile::Verdict.is_in(directory) && evidence.is_none();
+            (run.iter()).any(|it| it.verdict.is_none() && it.evidence.extent == Extent::Unfinished);
         if options.cut_short {
             say(&format!(
                 "{}: the run did not end; checking what was recorded",
@@ -309,16 +319,13 @@ impl InputOptions {
         }
         let history = format::read(open(&file)?, format, &options);
         let mut history = history.with_context(|| format!("`{}`", file.display()))?;
-        if options.cut_short {
-            history
-                .doubts
-                .push("the run did not end, so its history is incomplete".to_owned());
-        }
+        let settings = run.as_ref().map(RunSettings::of).unwrap_or_default();
+        let run = run.filter(|_| is_whole);
+        run.iter().try_for_each(|it| it.verify_history(&history))?;
         restore_maelstrom_polls::restore(&mut history, &file);
-        let settings = RunSettings::beside(&file, evidence.as_ref());
         Ok(Recorded {
             is_of_run: settings.model.is_some() && is_whole,
-            run: evidence.filter(|_| is_whole).map(|it| (directory.to_owned(), it)),
+            run,
             stored: match settings.model {
                 Some(_) => StoredTest::default(),
                 None => StoredTest::beside(&file),

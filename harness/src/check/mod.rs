@@ -15,27 +15,29 @@ pub(crate) mod input;
 mod likely_slips;
 mod of_run;
 mod restore_maelstrom_polls;
-mod run_settings;
+pub(crate) mod run_settings;
 mod unread_columns;
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use choose_model::Interpretation;
+use of_run::Results;
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Engine, Finding, FindingKind, ObjectLevel, Verdict, Witness};
 use partita_history::format::unread;
+use partita_stored_run::evidence::Extent;
+use partita_stored_run::node_record::NodeRecord;
+use partita_stored_run::{CheckKind, CheckResults};
 
 use crate::judge::history::{self, Allowances, Checkers};
-use crate::os::checker_budget::CheckerBudget;
-
-use crate::judge::circumstances::Circumstances;
 use crate::judge::late_work::Stop;
-use crate::judge::{self, cluster, earlier, echoes, trace_file};
+use crate::judge::liveness::Liveness;
+use crate::judge::{self, cluster, echoes, trace_file};
+use crate::os::checker_budget::CheckerBudget;
 use crate::text::units;
+use crate::verdict;
 use crate::verdict::failure::Failure;
-use crate::verdict::{self, CheckKind, CheckResults};
-use choose_model::Interpretation;
-use of_run::Results;
 
 /// How long to look for options that would make an invalid history valid.
 const ALTERNATIVES_MAX: Duration = Duration::from_secs(2);
@@ -84,7 +86,9 @@ pub(crate) fn check<'a>(
     limits: &Limits,
     wants_findings: bool,
 ) -> Result<(CheckedFile<'a>, Vec<Witness>), Failure> {
-    let of_run = input.run.as_ref().map(|it| &it.1.expected.checking);
+    let of_run = input.run.as_ref().map(|it| &it.evidence.expected.checking);
+    // Not every run has stored its limits.
+    let of_run = of_run.filter(|it| !it.time.is_zero());
     let time = limits.time.or(of_run.map(|it| it.time)).unwrap_or(TIME);
     let memory = (limits.memory.or(of_run.map(|it| it.memory_bytes))).unwrap_or(MEMORY_BYTES);
     input.options.memory_bytes_max = memory;
@@ -104,7 +108,7 @@ pub(crate) fn check<'a>(
         ends_explanation: &|_| stop(),
     };
     let results = match &input.run {
-        Some((run, _)) if file.is_dir() && input.has_all_checks => of_run::judge(run, history, &checkers),
+        Some(run) if file.is_dir() && input.has_all_checks => of_run::judge(run, history, &checkers),
         _ => check_history(file, input, &checkers, &stop),
     };
     let mut results = results.map_err(|error| {
@@ -126,6 +130,7 @@ pub(crate) fn check<'a>(
         notes.extend(other_readings(input, first, &stop));
     }
     notes.append(&mut results.notes);
+    notes.extend(input.run.iter().flat_map(|it| it.notes.clone()));
     if !history.not_read().is_empty() {
         notes.push(unread::how_to_ignore(history));
     }
@@ -150,19 +155,20 @@ pub(crate) fn check<'a>(
     Ok((checked, results.witnesses))
 }
 
-/// Checks a history that is no run's, or is to be checked apart from its run. A run without evidence adds what it has stored.
+/// Checks a history that is no run's, or is to be checked apart from its run. A run that is named by its directory keeps its promises of
+/// liveness.
 fn check_history(
     file: &Path,
     input: &Interpretation,
     checkers: &Checkers<'_>,
     stop: Stop<'_>,
 ) -> anyhow::Result<Results> {
-    let (history, run) = (&input.history, run_settings::directory(file));
-    let (evidence, known) = (input.run.as_ref().map(|it| &it.1), Circumstances::read(run)?);
-    let allowances = match evidence {
-        Some(evidence) => Allowances::new(evidence, &known),
-        None => earlier::allowances(run, known),
-    };
+    let (history, run) = (
+        &input.history,
+        input.run.as_ref().map_or(file, |it| &it.directory),
+    );
+    let evidence = input.run.as_ref().map(|it| &it.evidence);
+    let allowances = evidence.map(Allowances::new).unwrap_or_default();
     let began = Instant::now();
     // All that decides the exit code comes first: explanations and tables may use up the time.
     let (mut results, explained) = history::check(run, history, checkers, &allowances, |all, _| {
@@ -184,12 +190,23 @@ fn check_history(
     })?;
     results.checks.splice(..1, explained.first);
     (results.findings, results.witnesses) = (explained.findings, explained.witnesses);
-    let deciding = &results.checks[verdict::deciding(&results.checks, "")];
-    let of_nodes = earlier::nodes::check(file, history, deciding, input.has_all_checks, &mut results.notes)?;
-    results.checks.extend(of_nodes.checks);
-    let doubts = evidence.map_or_else(|| earlier::doubts(run), |it| it.doubts.clone());
-    results.checks = judge::in_doubt(results.checks, &doubts);
-    results.weaknesses = of_nodes.weaknesses;
+    if let Some(evidence) = evidence {
+        if let Some(conditions) = evidence.liveness.clone().filter(|_| file.is_dir()) {
+            let mut of_liveness = CheckResults::default();
+            let checks = Liveness::measure(conditions, history, &NodeRecord::read(run)?).checks();
+            checks
+                .into_iter()
+                .for_each(|(kind, it)| of_liveness.add(kind, it));
+            let is_decided = |it: &Analysis| it.verdict != Verdict::NotExercised;
+            results
+                .checks
+                .extend(of_liveness.checks.into_iter().filter(is_decided));
+            results.weaknesses = of_liveness.weaknesses;
+        }
+        results.checks = judge::in_doubt(results.checks, &evidence.doubts);
+        (results.weaknesses)
+            .extend((evidence.extent == Extent::Unfinished).then(|| judge::DID_NOT_END.to_owned()));
+    }
     results
         .weaknesses
         .extend(likely_slips::keys_of_two_types(history));

@@ -1,15 +1,12 @@
 //! Has the [judge](crate::judge) read a stored run, and puts its verdict into the form of `check`.
 
-use std::path::Path;
-
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Verdict, Witness};
 use partita_history::History;
 use partita_stored_run::secrets::Secrets;
-use partita_stored_run::{OUTAGE, WARNINGS};
+use partita_stored_run::{CheckKind, OUTAGE, StoredRun, WARNINGS};
 
 use crate::judge::history::Checkers;
-use crate::verdict::CheckKind;
 
 /// The results of all checks of a file or a run.
 #[derive(Default)]
@@ -27,12 +24,12 @@ pub(super) struct Results {
 }
 
 /// The verdict is the run's, except that work which the run left undone only makes a pass weak: its history can be judged all the same.
-pub(super) fn judge(run: &Path, history: &History, checkers: &Checkers<'_>) -> anyhow::Result<Results> {
+pub(super) fn judge(run: &StoredRun, history: &History, checkers: &Checkers<'_>) -> anyhow::Result<Results> {
     use CheckKind::{Outage, ReplicaProgress, StableLeader};
     let judgement = crate::judge::judge(run, history, checkers, |_| {})?;
-    let (mut summary, secrets) = (judgement.summary, Secrets::given(run));
+    let (mut summary, secrets) = (judgement.summary, Secrets::given(&run.directory));
     secrets.hide_in(&mut summary);
-    let shown = [OUTAGE].into_iter().chain(WARNINGS);
+    let shown = [OUTAGE, crate::judge::STORED_RESULTS].into_iter().chain(WARNINGS);
     let shown = shown.filter_map(|name| Some(format!("{name}: {}", summary.facts.get(name)?)));
     let mut notes = Vec::from_iter(shown);
     // The figures of liveness are worth a line each.

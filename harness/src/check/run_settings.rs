@@ -6,12 +6,11 @@ use std::path::Path;
 
 use partita_checker::Model;
 use partita_checker::transactions::Level;
-use partita_stored_run::RunFile;
+use partita_stored_run::evidence::expected::Checking;
+use partita_stored_run::{RunFile, StoredRun};
 use partita_workloads::ordered_map::has_test_cases;
 use serde::Deserialize;
-use serde::de::IgnoredAny;
 
-use crate::judge::evidence::Evidence;
 use crate::os::own_executable;
 use crate::registry::consistency::Consistency;
 use crate::registry::name_lookup;
@@ -41,38 +40,10 @@ struct PlanFile {
     isolation: Option<String>,
 }
 
-/// The members needed from `verdict.json`. Killed runs have none.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Summary {
-    checks: Vec<Check>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Check {
-    model: String,
-    keys: Vec<IgnoredAny>,
-    isolation: Option<Isolation>,
-}
-
-#[derive(Deserialize)]
-struct Isolation {
-    consistency: Level,
-}
-
-/// The directory of a run, which is given by that or by its history.
-pub(super) fn directory(path: &Path) -> &Path {
-    let is_history = path
-        .file_name()
-        .is_some_and(|it| it.to_string_lossy().starts_with(RunFile::History.name()));
-    path.parent().filter(|_| is_history).unwrap_or(path)
-}
-
 /// Whether the test cases of a killed run have keys such as `life-1/k1`. Its plan does not say that they are on no map.
-fn is_on_other_objects(history: &Path) -> bool {
-    let text =
-        fs::File::open(history).and_then(|it| partita_history::format::decompressed(BufReader::new(it)));
+fn is_on_other_objects(run: &Path) -> bool {
+    let text = fs::File::open(RunFile::History.of(run))
+        .and_then(|it| partita_history::format::decompressed(BufReader::new(it)));
     let lines = text.into_iter().flat_map(BufRead::lines);
     let mut events = lines.map_while(|line| partita_history::Value::from_json(&line.ok()?).ok());
     events
@@ -80,22 +51,27 @@ fn is_on_other_objects(history: &Path) -> bool {
         .is_some_and(|key| key.contains('/'))
 }
 
+/// The models that checked a run, and their settings; `None` unless this program has them all.
+pub(crate) fn checking(run: &StoredRun) -> Option<(Vec<&'static Model>, Checking)> {
+    let (settings, mut checking) = (RunSettings::of(run), run.evidence.expected.checking.clone());
+    let models = Option::<Vec<_>>::from_iter(settings.checks.iter().map(|it| Model::by_name(it)))?;
+    checking.consistency = settings.consistency.unwrap_or_default();
+    if checking.time.is_zero() {
+        (checking.time, checking.memory_bytes) = (super::TIME, super::MEMORY_BYTES);
+    }
+    (!models.is_empty()).then_some((models, checking))
+}
+
 impl RunSettings {
-    /// Reads the settings from the directory of a history file.
-    pub(crate) fn beside(history: &Path, evidence: Option<&Evidence>) -> RunSettings {
-        let read = |name: &str| fs::read_to_string(history.with_file_name(name)).unwrap_or_default();
-        let planned: PlanFile = toml::from_str(&read(RunFile::Plan.name())).unwrap_or_default();
-        let summary: Summary = serde_json::from_str(&read(RunFile::Verdict.name())).unwrap_or_default();
-        // Checks of the nodes have no keys, and no model of ours.
-        let is_of_history = |check: &&Check| !check.keys.is_empty() || Model::by_name(&check.model).is_some();
-        let stored = summary.checks.iter().filter(is_of_history);
-        let mut checks: Vec<String> = stored.map(|check| check.model.clone()).collect();
-        if let Some(evidence) = evidence {
-            checks.clone_from(&evidence.expected.checking.models);
-        }
+    /// A run whose evidence names no models has those of the workload in its plan, which only this program can look up.
+    pub(crate) fn of(run: &StoredRun) -> RunSettings {
+        let plan = fs::read_to_string(RunFile::Plan.of(&run.directory)).unwrap_or_default();
+        let planned: PlanFile = toml::from_str(&plan).unwrap_or_default();
+        let checking = &run.evidence.expected.checking;
+        let mut checks = checking.models.clone();
         if checks.is_empty() {
             let workload = name_lookup::workloads().find(|it| Some(it.name()) == planned.workload.as_deref());
-            let workload = workload.filter(|it| !has_test_cases(*it) || !is_on_other_objects(history));
+            let workload = workload.filter(|it| !has_test_cases(*it) || !is_on_other_objects(&run.directory));
             let at_level = |name| match (Model::by_name(name), planned.consistency) {
                 (Some(model), Some(Consistency::Object(level))) => model.at(level).unwrap_or(model).name,
                 (Some(model), Some(level @ Consistency::StrongSessionCausal)) if level.concerns(model) => {
@@ -115,16 +91,13 @@ impl RunSettings {
             .model
             .or(planned.workload)
             .filter(|it| is_by_script && script::is_path(it));
-        let isolation = summary.checks.iter().find_map(|check| check.isolation.as_ref());
         RunSettings {
             model: checks.iter().find_map(|name| Model::by_name(name)),
             checks,
-            script: script.map(|path| {
-                own_executable::quoted(&history.with_file_name(path).to_string_lossy()).to_string()
-            }),
-            consistency: isolation
-                .map(|it| it.consistency)
-                .or(evidence.map(|it| it.expected.checking.consistency))
+            script: script
+                .map(|path| own_executable::quoted(&run.directory.join(path).to_string_lossy()).to_string()),
+            consistency: (!checking.models.is_empty())
+                .then_some(checking.consistency)
                 .or(planned.consistency.and_then(Consistency::isolation)),
             isolation: planned.isolation,
         }
@@ -166,7 +139,7 @@ mod tests {
             consistency,
             isolation,
             ..
-        } = RunSettings::beside(&run.path().join("history.jsonl.zst"), None);
+        } = RunSettings::of(&partita_stored_run::open(run.path()).unwrap());
         (model.map(|model| model.name), consistency, isolation)
     }
 
@@ -188,11 +161,6 @@ mod tests {
             beside(plan, verdict),
             (Some("rw-register"), Some(Level::Serializable), isolation)
         );
-        assert_eq!(beside("", ""), (None, None, None));
-        assert_eq!(
-            beside("workload = 7", "[]"),
-            (None, None, None),
-            "they are no run's"
-        );
+        assert_eq!(beside("workload = 7", ""), (None, None, None), "it is no run's");
     }
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use partita_checker::lints_in_short;
 use partita_checker::{DescribedStep, Finding, Model, Severity, Verdict, Witness};
 use partita_history::{History, printable};
-use partita_stored_run::{RunFile, Tested};
+use partita_stored_run::{CheckKind, RunFile, Tested};
 
 use super::terminal::{BOLD, WEAK, fitted, is_verbose, painted};
 use super::{Failure, print, print_json, print_painted, say, units};
@@ -16,7 +16,6 @@ use crate::judge::trace_file::Trace;
 use crate::os::output::{Kind, Output};
 use crate::os::own_executable;
 use crate::text::console::json_result;
-use crate::verdict::CheckKind;
 use crate::verdict::failure::usage;
 
 /// Arguments of `check`.

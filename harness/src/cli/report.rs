@@ -3,13 +3,14 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use partita_checker::{Model, Verdict};
+use partita_checker::Verdict;
 use partita_reports::Report;
-use partita_stored_run::{LoadError, RunFile};
+use partita_stored_run::evidence::Extent;
+use partita_stored_run::secrets::Secrets;
+use partita_stored_run::{LoadError, Run};
 
 use super::{Failure, print};
 use crate::judge;
-use crate::judge::evidence::Evidence;
 use crate::judge::history::Checkers;
 use crate::os::output::{Kind, Output};
 use crate::verdict::failure::usage;
@@ -37,8 +38,9 @@ pub(super) struct Arguments {
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let drawing = (arguments.svg.as_ref()).map(|file| Output::claim(file, Kind::Drawing, &[]));
     let drawing = drawing.transpose().map_err(Failure::Usage)?;
-    judge_if_unjudged(&arguments.run).map_err(Failure::Usage)?;
-    let run = partita_stored_run::secrets::load_hidden(&arguments.run).map_err(failure)?;
+    let mut run = partita_stored_run::load(&arguments.run).map_err(failure)?;
+    run = with_judgement(run).map_err(Failure::Usage)?;
+    Secrets::of(&run).hide_in_run(&mut run);
     let report = Report::of(&run);
     let path = report.write().map_err(failure)?;
     if let Some(output) = drawing {
@@ -57,15 +59,16 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     Ok(Verdict::Valid)
 }
 
-/// A run that was ended while it was checked has its evidence, and no verdict. Scripts are never run, so their runs stay so.
-fn judge_if_unjudged(run: &Path) -> anyhow::Result<()> {
-    if RunFile::Verdict.is_in(run) || !RunFile::Evidence.is_in(run) {
-        return Ok(());
+/// Judges a run that has no verdict, or one that does not say when and where its violations were. Scripts are never run, so their runs
+/// stay as they are.
+fn with_judgement(mut run: Run) -> anyhow::Result<Run> {
+    let lacks_list = run.summary.verdict == Verdict::Invalid && run.summary.violations.is_empty();
+    if run.judged && !(lacks_list && run.plan.is_some()) {
+        return Ok(run);
     }
-    let checking = Evidence::read(run)?.expected.checking;
-    let models = Option::from_iter(checking.models.iter().map(|it| Model::by_name(it)));
-    let Some((models, history)) = models.zip(partita_stored_run::history(run)?) else {
-        return Ok(());
+    let stored = partita_stored_run::open(&run.directory)?;
+    let Some((models, checking)) = crate::check::run_settings::checking(&stored) else {
+        return Ok(run);
     };
     let checkers = Checkers {
         models,
@@ -74,10 +77,25 @@ fn judge_if_unjudged(run: &Path) -> anyhow::Result<()> {
         wants_findings: true,
         ends_explanation: &|took| took >= checking.time,
     };
-    let judgement = judge::judge(run, &history, &checkers, |_| {})?;
-    judgement.write_measurements(run)?;
-    partita_reports::write_findings(run, &judgement.findings)?;
-    judge::write_verdict(run, &judgement.summary)
+    let judgement = match judge::judge(&stored, &run.history, &checkers, |_| {}) {
+        // The report still shows what such a run has recorded.
+        Err(_) if run.judged || stored.evidence.extent != Extent::Whole => return Ok(run),
+        judgement => judgement?,
+    };
+    let summary = &judgement.summary;
+    if !run.judged && stored.evidence.extent == Extent::Whole {
+        judgement.write_measurements(&run.directory)?;
+        partita_stored_run::write_findings(&run.directory, &judgement.findings)?;
+        partita_stored_run::write_verdict(&run.directory, summary)?;
+        run = partita_stored_run::load_judged(&run.directory, judgement.summary, run.history)?;
+    } else if summary.verdict == Verdict::Invalid && run.judged {
+        (run.summary.violations, run.summary.details) =
+            (judgement.summary.violations, judgement.summary.details);
+    } else if summary.verdict == Verdict::Invalid {
+        // The run may still be going on, so nothing is stored.
+        run.summary = judgement.summary;
+    }
+    Ok(run)
 }
 
 fn open(report: &Path) -> Result<(), Failure> {

@@ -9,17 +9,19 @@ use anyhow::anyhow;
 use partita_checker::Verdict;
 use partita_nemesis::sandbox::{self, EnterError};
 use partita_stored_run::cause::SMALL_PLAN;
+use partita_stored_run::evidence::Identity;
 use partita_stored_run::{RunFile, SHRUNK_PLAN, Summary};
 
 use super::{Failure, config_file, last_run, run_options, say, terminal};
-use crate::judge::evidence::Identity;
 use crate::judge::gossip_stats::Figures;
 use crate::maelstrom::store::Store;
 use crate::os::files;
 use crate::plan::{Plan, RunRequest};
+use crate::reproduce::confirmation::OwnRepeats;
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::cluster::setup::RunContext;
 use crate::run::directory::Location;
+use crate::run::finish::conclusion::Conclusion;
 use crate::run::job::{Job, Source};
 use crate::run::{controller, phases};
 
@@ -172,19 +174,26 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
     };
     let output = output::Output {
         run: &run,
-        json: results.json,
-        quiet: results.quiet,
-        keep_data: results.keep_data,
-        once: results.once,
-        is_confirmed: results.is_confirmed,
-        no_report: results.no_report,
-        store: results.store,
+        results,
         screen: match results.store {
             Some(_) => super::terminal::screen().scrolling().into(),
             None => super::terminal::screen().into(),
         },
     };
-    output.finish(ran).map_err(Failure::Harness)
+    let repeats = OwnRepeats {
+        run: &run,
+        departures: (!results.is_confirmed).then(|| ran.departures.clone()),
+        once: results.once,
+    };
+    let conclusion = Conclusion {
+        run: &run,
+        repeats: &repeats,
+        audience: &output,
+        keep_data: results.keep_data,
+        no_report: results.no_report,
+    };
+    let summary = conclusion.conclude(ran).map_err(Failure::Harness)?;
+    Ok(output.exit_verdict(&summary))
 }
 
 /// Says what is about to run, and where its results will be.
@@ -250,7 +259,7 @@ fn json(summary: &Summary, directory: &Path) -> serde_json::Value {
         "facts": summary.facts,
         "phases": summary.phases,
     });
-    json["violations"] = serde_json::json!(crate::judge::violations::listed(directory, summary));
+    json["violations"] = serde_json::json!(summary.violations);
     if let Some(figures) = Figures::read(directory) {
         json["figures"] = serde_json::json!(figures);
     }

@@ -98,7 +98,7 @@ impl Side {
 
     /// A recorded run, which gives a single pair: its seconds are not independent of each other.
     pub(crate) fn of_run(directory: &Path) -> anyhow::Result<Side> {
-        let summary: Summary = files::read_json(&RunFile::Verdict.of(directory))?;
+        let summary: Summary = partita_stored_run::verdict(directory)?;
         let mut side = Side::new(&directory.display().to_string());
         side.judged(summary.verdict);
         side.measure("the run", directory, summary.rate.ok)?;

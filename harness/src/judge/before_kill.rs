@@ -2,8 +2,8 @@
 
 use partita_checker::{Anomaly, AnomalyKind, Check, Verdict};
 use partita_history::{Outcome, Value};
+use partita_stored_run::evidence::UnpromisedKill;
 
-use super::circumstances::UnpromisedKill;
 use super::late_work::{Correction, Stop, Trial};
 use crate::script;
 

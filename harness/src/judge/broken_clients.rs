@@ -8,10 +8,8 @@ use std::path::Path;
 
 use partita_checker::Verdict;
 use partita_history::{Cause, History, Operation, Outcome, counted};
-use partita_stored_run::Summary;
-
-use super::evidence::Evidence;
-use crate::verdict::EndReason;
+use partita_stored_run::evidence::{Evidence, Extent};
+use partita_stored_run::{EndReason, Summary};
 
 const UNCLEAR: &str = "answers not understood";
 const MOST_FREQUENT: &str = "most frequent error";
@@ -85,7 +83,7 @@ pub(super) fn diagnose(
 
     // A load that was cut short had no time to succeed.
     let is_cut_short = summary.verdict == Verdict::Invalid && evidence.recovery.failures.is_empty();
-    if is_cut_short || evidence.ended() == EndReason::Interrupted {
+    if is_cut_short || evidence.ended() == EndReason::Interrupted || evidence.extent != Extent::Whole {
         return facts;
     }
     let seats = never_succeeded(evidence, history);

@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use partita_checker::{Analysis, Verdict};
 use partita_history::{History, Outcome};
+use partita_stored_run::evidence::expected::Expected;
 use partita_targets::Remark;
-
-use super::expected::Expected;
 
 const HINT: &str = "Only keys that were written once are wrong. If your store lets such keys expire, write `cold_keys = 0` under [run].";
 

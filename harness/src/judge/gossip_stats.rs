@@ -5,12 +5,10 @@ use std::path::Path;
 
 use partita_checker::findings::{Fate, Findings};
 use partita_history::{History, Outcome, counted, object};
+use partita_stored_run::evidence::Evidence;
 use partita_stored_run::{FIGURES, FORMAT, RunFile};
 use partita_targets::MessageCounts;
 use serde::{Deserialize, Serialize};
-
-use super::evidence::Evidence;
-use crate::os::files;
 
 /// `figures.json`.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -94,11 +92,7 @@ impl Figures {
 
     /// The figures of a run, if it has any.
     pub(crate) fn read(run: &Path) -> Option<Figures> {
-        files::read_json(&RunFile::Figures.of(run)).ok()
-    }
-
-    pub(crate) fn write(&self, run: &Path) -> anyhow::Result<()> {
-        files::write(run, RunFile::Figures.name(), &serde_json::to_string_pretty(self)?)
+        partita_stored_run::read_json(&RunFile::Figures.of(run)).ok()?
     }
 
     /// The figures in words, by the names under which reports show them.

@@ -8,10 +8,9 @@ use anyhow::ensure;
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Check, InputError, Model, Options, Witness};
 use partita_history::History;
+use partita_stored_run::evidence::{Evidence, UnpromisedKill};
 
-use super::evidence::Evidence;
-use super::{before_kill, echoes};
-use crate::judge::circumstances::{Circumstances, UnpromisedKill};
+use super::{before_kill, echoes, work_in_flight};
 use crate::judge::late_work::{Correction, FinalReads};
 use crate::judge::rewinds::{Rewind, deciding_branch};
 use crate::os::checker_budget::CheckerBudget;
@@ -42,11 +41,11 @@ pub(crate) struct Allowances {
 }
 
 impl Allowances {
-    pub(crate) fn new(evidence: &Evidence, circumstances: &Circumstances) -> Allowances {
+    pub(crate) fn new(evidence: &Evidence) -> Allowances {
         Allowances {
-            key_prefix: circumstances.key_prefix.clone(),
-            unpromised_kill: circumstances.unpromised_kill.clone(),
-            final_reads: evidence.recovery.final_reads(),
+            key_prefix: evidence.key_prefix.clone(),
+            unpromised_kill: evidence.unpromised_kill.clone(),
+            final_reads: work_in_flight::at_final_reads(&evidence.recovery),
             unsettled: evidence.recovery.unsettled.clone(),
             has_users_client: evidence.expected.has_users_client,
         }

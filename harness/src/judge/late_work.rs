@@ -7,8 +7,8 @@ use std::collections::BTreeSet;
 use partita_checker::findings::{Fate, Findings};
 use partita_checker::{Analysis, Anomaly, Check, Verdict};
 use partita_history::{History, OpId, Operation, Outcome, Value};
+use partita_stored_run::evidence::UnpromisedKill;
 
-use super::circumstances::UnpromisedKill;
 use crate::script;
 
 pub(crate) type Stop<'a> = &'a (dyn Fn() -> bool + Sync);

@@ -1,28 +1,21 @@
 //! The one judge of runs. A run only records, and [`judge`] turns its directory into the verdict.
 //!
-//! `run` and `check` call it, and so does `report` for a run that was ended before its verdict. Hunts and matrices start `run`.
-//! It reads nothing but that directory, so it needs neither the plan's target nor Linux, and it writes nothing.
+//! `run`, `check` and `report` call it. Hunts and matrices start `run`. It reads nothing but the stored run, so it needs neither the
+//! plan's target nor Linux, and it writes nothing. A run that was killed, or is of an earlier release, comes here like any other.
 //!
-//! - [`evidence`] is what a run stores for it, with what was [`expected`] of the run.
-//!   The [`circumstances`] have its crashes and logged errors. [`earlier`] reads the runs that have no evidence.
 //! - [`history`] checks the history. It allows for [`rewinds`], [`late_work`], [`echoes`] and what came [before a kill](before_kill).
 //! - [`checks`] judges all the rest. [`cluster`] and [`liveness`] read the record of the nodes for it, and the [`trace_file`].
 //! - [`violations`] puts what the checks have found into the order of time, and says what can have caused what.
-//! - [`gossip_stats`], [`work_in_flight`] and [`failed_final_reads`] are parts of the evidence, with their meaning.
+//! - [`gossip_stats`] and [`work_in_flight`] say what parts of the evidence mean.
 //! - [`remarks`], [`lints`], [`lagging_reads`], [`broken_clients`], [`expiring_keys`] and [`actual_message_latency`] advise the user, and decide nothing.
 
 mod actual_message_latency;
 mod before_kill;
 pub(crate) mod broken_clients;
 mod checks;
-pub(crate) mod circumstances;
 pub(crate) mod cluster;
-pub(crate) mod earlier;
 pub(crate) mod echoes;
-pub(crate) mod evidence;
-pub(crate) mod expected;
 mod expiring_keys;
-pub(crate) mod failed_final_reads;
 pub(crate) mod gossip_stats;
 pub(crate) mod history;
 pub(crate) mod lagging_reads;
@@ -40,17 +33,21 @@ use std::path::Path;
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, InputError, Model, Verdict, Witness};
 use partita_history::History;
-use partita_stored_run::{LAG, RunFile, Summary};
+use partita_stored_run::evidence::expected::Expected;
+use partita_stored_run::evidence::{Doubt, Evidence, Extent, Identity};
+use partita_stored_run::{
+    CheckKind, CheckResults, Details, EndReason, LAG, LongestOutages, ReachedGroups, RunFile, Site,
+    StoredRun, Summary,
+};
 
+pub(crate) use self::checks::ran_as_planned::shortfalls;
+pub(crate) use self::checks::stored_results::FACT as STORED_RESULTS;
+pub(crate) use self::checks::unfinished::DID_NOT_END;
 use self::checks::{Case, Measured};
-use self::circumstances::{Circumstances, ReachedGroups};
-use self::evidence::{Evidence, Identity};
-use self::expected::Expected;
 use self::gossip_stats::{Figures, StableLatency};
 use self::history::{Allowances, Checkers};
 use self::liveness::Liveness;
-use crate::os::files;
-use crate::verdict::{self, CheckKind, CheckResults, Doubt, EndReason, Site};
+use crate::verdict;
 
 /// What the judge says of a run.
 #[derive(Clone, Debug)]
@@ -63,77 +60,62 @@ pub(crate) struct Judgement {
     pub(crate) findings: Vec<Findings>,
     pub(crate) witnesses: Vec<Witness>,
     figures: Option<Figures>,
-    liveness: Option<liveness::Stored>,
-    circumstances: Circumstances,
 }
 
-/// Judges the run in this directory. The caller has read its `history`, since every caller needs that too.
+/// Judges a run. The caller has read its `history`, since every caller needs that too.
 ///
 /// `on_verdict` gets the verdict as soon as it is known. The result is the same, with the violations of the history explained.
 ///
 /// # Errors
 /// When a file of the run can't be read, or its history makes no sense to a model.
 pub(crate) fn judge(
-    run: &Path,
+    run: &StoredRun,
     history: &History,
     checkers: &Checkers<'_>,
     on_verdict: impl FnOnce(&Judgement),
 ) -> anyhow::Result<Judgement> {
-    let (evidence, circumstances) = (Evidence::read(run)?, Circumstances::read(run)?);
-    let allowances = Allowances::new(&evidence, &circumstances);
+    let (evidence, run) = (&run.evidence, &run.directory);
     let decide = |results, findings: &[&Findings]| {
         let analyses = analyses(results, &checkers.models)?;
         // Items of a user's check may have latencies too, which the thresholds don't mean.
         let mut of_sets = (findings.iter().zip(&checkers.models)).filter(|it| it.1.name == "eventual-set");
         let latency = of_sets.find_map(|(found, _)| StableLatency::of(found));
-        let measured = Measured::of(run, &evidence, history, &analyses, latency)?;
-        let (summary, doubts) = checks::decide(&Case {
-            evidence: &evidence,
-            circumstances: &circumstances,
+        let measured = Measured::of(run, evidence, history, &analyses, latency)?;
+        let (mut summary, doubts) = checks::decide(&Case {
+            evidence,
             history,
             of_history: &analyses,
             measured: &measured,
         });
+        let figures = measured.figures.clone();
+        summary.details = details(evidence, measured);
         let judgement = Judgement {
-            summary,
+            summary: with_violations(summary, evidence),
             doubts,
             findings: Vec::new(),
             witnesses: Vec::new(),
-            figures: measured.figures,
-            liveness: measured.liveness.as_ref().map(Liveness::stored),
-            circumstances: Circumstances {
-                replicas_differ_since: measured.cluster.replicas_differ_since(),
-                broken_invariants: measured.cluster.broken_invariants,
-                doubtful_steps: measured.cluster.doubtful_steps,
-                traced: measured.cluster.traced,
-                groups: ReachedGroups {
-                    drawn: evidence.nodes.drawn_groups.clone(),
-                    ..measured.cluster.groups
-                },
-                sites: (measured.cluster.sites.into_iter())
-                    .chain(measured.liveness.iter().flat_map(Liveness::sites))
-                    .map(|(check, site)| (check.name().to_owned(), site))
-                    .collect(),
-                ..circumstances.clone()
-            },
+            figures,
         };
-        let judgement = judgement.with_facts(|it| broken_clients::diagnose(it, &evidence, history, run));
+        let judgement = judgement.with_facts(|it| broken_clients::diagnose(it, evidence, history, run));
         on_verdict(&judgement);
         Ok(judgement)
     };
-    let (mut judgement, explained) = history::check(run, history, checkers, &allowances, decide)?;
+    let (mut judgement, explained) =
+        history::check(run, history, checkers, &Allowances::new(evidence), decide)?;
+    let mut summary = judgement.summary;
     if let Some(analysis) = explained.first {
         // The check of the workload's model comes first.
-        judgement.summary.checks[0] = analysis;
-        judgement.summary = verdict::weigh(judgement.summary, &judgement.doubts);
+        summary.checks[0] = analysis;
+        summary = verdict::weigh(summary, &judgement.doubts);
     }
-    for check in &judgement.summary.checks {
+    for check in &summary.checks {
         let found = explained.findings.iter().find(|it| it.model == check.model);
         if let Some(first) = found.and_then(|it| history.get(*it.wrong_answers.first()?)) {
             let site = Site::new(first.completed.map(|it| it.time), first.node);
-            judgement.circumstances.sites.insert(check.checker.clone(), site);
+            summary.details.sites.insert(check.checker.clone(), site);
         }
     }
+    judgement.summary = with_violations(summary, evidence);
     (judgement.findings, judgement.witnesses) = (explained.findings, explained.witnesses);
     // The authors of our own adapters know how their systems read.
     let lagging = lagging_reads::node(&judgement.summary.checks[0], history)
@@ -142,12 +124,34 @@ pub(crate) fn judge(
     Ok(judgement.with_facts(|it| Vec::from_iter(lints::facts(it, history).into_iter().chain(lag))))
 }
 
-/// Writes the `verdict.json` of a run, with the list of its violations.
-///
-/// # Errors
-/// When that file can't be written.
-pub(crate) fn write_verdict(run: &Path, summary: &Summary) -> anyhow::Result<()> {
-    verdict::write(run, summary, &violations::listed(run, summary))
+fn details(
+    evidence: &Evidence,
+    Measured {
+        cluster, liveness, ..
+    }: Measured,
+) -> Details {
+    Details {
+        replicas_differ_since: cluster.replicas_differ_since(),
+        broken_invariants: cluster.broken_invariants,
+        doubtful_steps: cluster.doubtful_steps,
+        traced: cluster.traced,
+        groups: ReachedGroups {
+            drawn: evidence.nodes.drawn_groups.clone(),
+            ..cluster.groups
+        },
+        sites: (cluster.sites.into_iter())
+            .chain(liveness.iter().flat_map(Liveness::sites))
+            .map(|(check, site)| (check.name().to_owned(), site))
+            .collect(),
+        outages: liveness.as_ref().map(Liveness::longest_outages),
+    }
+}
+
+fn with_violations(summary: Summary, evidence: &Evidence) -> Summary {
+    Summary {
+        violations: violations::listed(evidence, &summary),
+        ..summary
+    }
 }
 
 /// Stores a doubt that only another run could find, so that every later judgement has it. Returns the verdict that follows.
@@ -155,12 +159,13 @@ pub(crate) fn write_verdict(run: &Path, summary: &Summary) -> anyhow::Result<()>
 /// # Errors
 /// When the run's evidence can't be read or written.
 pub(crate) fn add_doubt(run: &Path, summary: Summary, doubt: &Doubt) -> anyhow::Result<Summary> {
-    let mut evidence = Evidence::read(run)?;
-    if !evidence.doubts.contains(doubt) {
-        evidence.doubts.push(doubt.clone());
-        evidence.write(run)?;
-    }
-    Ok(verdict::weigh(summary, std::slice::from_ref(doubt)))
+    let evidence = Evidence::amend(run, |mut it| {
+        it.doubts
+            .extend((!it.doubts.contains(doubt)).then(|| doubt.clone()));
+        it
+    })?;
+    let doubted = verdict::weigh(summary, std::slice::from_ref(doubt));
+    Ok(with_violations(doubted, &evidence))
 }
 
 /// The results of only some checks of a run, with the doubts that further runs have cast on them.
@@ -181,26 +186,27 @@ pub(crate) fn count_crash_at_start(
     failed: Summary,
     expected: Expected,
 ) -> anyhow::Result<Summary> {
-    let mut evidence = Evidence {
-        run: failed.into(),
-        expected,
-        has_only_crashed: true,
-        ..Evidence::default()
-    };
-    evidence.load.ended = EndReason::Violation;
+    // Readers expect these of each run that has a violation.
+    for file in [RunFile::History, RunFile::Faults] {
+        file.write(run, "")?;
+    }
+    let evidence = Evidence::amend(run, |mut it| {
+        it.load.ended = EndReason::Violation;
+        Evidence {
+            extent: Extent::CrashAtStart,
+            run: failed.into(),
+            expected,
+            recovery: Default::default(),
+            ..it
+        }
+    })?;
     let (summary, _) = checks::decide(&Case {
         evidence: &evidence,
-        circumstances: &Circumstances::read(run)?,
         history: &History::default(),
         of_history: &[],
         measured: &Measured::default(),
     });
-    // Readers expect these of each run that has a violation.
-    for file in [RunFile::History, RunFile::Faults] {
-        files::write(run, file.name(), "")?;
-    }
-    evidence.write(run)?;
-    Ok(summary)
+    Ok(with_violations(summary, &evidence))
 }
 
 /// The verdict of a run that was ended before it had anything to judge, for this reason.
@@ -221,18 +227,25 @@ impl Judgement {
         self
     }
 
-    /// Writes what was measured on the way to the verdict, for hunts and reports.
+    /// Writes the figures that were measured on the way to the verdict.
     ///
     /// # Errors
     /// When a file can't be written.
     pub(crate) fn write_measurements(&self, run: &Path) -> anyhow::Result<()> {
+        #[derive(serde::Serialize)]
+        struct Stored<'a> {
+            format: u32,
+            #[serde(flatten)]
+            outages: &'a LongestOutages,
+        }
         if let Some(figures) = &self.figures {
-            figures.write(run)?;
+            RunFile::Figures.write_pretty(run, figures)?;
         }
-        if let Some(liveness) = &self.liveness {
-            files::write(run, RunFile::Liveness.name(), &serde_json::to_string(liveness)?)?;
+        if let Some(outages) = &self.summary.details.outages {
+            let format = partita_stored_run::VERSION;
+            RunFile::Liveness.write_json(run, &Stored { format, outages })?;
         }
-        self.circumstances.write(run)
+        Ok(())
     }
 }
 

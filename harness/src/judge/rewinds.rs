@@ -12,6 +12,7 @@ use std::path::Path;
 use partita_checker::{Check, Verdict};
 use partita_history::object::OTHER_VALUE;
 use partita_history::{History, Operation, Outcome, Value};
+use partita_stored_run::history_queries::written;
 use partita_stored_run::node_record::{Entry, Event, NodeRecord};
 
 /// The built-in faults that rewind. `check` also works where there is no nemesis to ask.
@@ -48,15 +49,6 @@ impl Rewind {
             true => Ok(Rewind::all_in(&NodeRecord::read(run)?)),
             false => Ok(Vec::new()),
         }
-    }
-}
-
-/// The value that it puts into a register or a list.
-pub(super) fn written<'a>(operation: &Operation<'a>) -> Option<&'a Value> {
-    match operation.f {
-        "write" | "append" => Some(operation.input),
-        "cas" => operation.input.items().get(1),
-        _ => None,
     }
 }
 

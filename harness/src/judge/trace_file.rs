@@ -9,10 +9,7 @@ use anyhow::Context;
 use partita_consensus::explain::time_in;
 use partita_consensus::{Checker, Report, Transition, Violation};
 use partita_history::{format, printable};
-use partita_stored_run::{RunFile, compression};
-
-use super::circumstances::Traced;
-use crate::verdict::Site;
+use partita_stored_run::{RunFile, Site, Traced, compression};
 
 /// A trace is told from a history by so many of its first lines, and bytes.
 const FIRST_LINES: usize = 20;

@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use partita_checker::Verdict;
+use partita_stored_run::EndReason;
 use serde::Deserialize;
 
 use crate::os::own_executable::command;
@@ -15,7 +16,6 @@ use crate::run::directory;
 use crate::run::subprocess::{self, FinishedRun};
 use crate::text::units;
 use crate::triage::known;
-use crate::verdict::EndReason;
 
 /// The members needed from the JSON of `partita simulate`.
 #[derive(Deserialize)]

@@ -6,10 +6,12 @@ use std::time::Duration;
 use partita_checker::ObjectLevel;
 use partita_history::{History, object};
 use partita_nemesis::fault::{self, Capability};
+use partita_stored_run::evidence::expected::{
+    AtSnapshot, Checking, Counted, Expected, Faults, Probe, Thresholds, Work,
+};
 use partita_workloads::ordered_map::is_on_map;
 
 use super::Plan;
-use crate::judge::expected::{AtSnapshot, Checking, Counted, Expected, Faults, Probe, Thresholds, Work};
 use crate::registry::consistency::Consistency;
 use crate::registry::name_lookup::built_in_workload;
 

@@ -10,20 +10,20 @@ use std::path::Path;
 use std::time::Duration;
 
 use partita_checker::Verdict;
+use partita_stored_run::evidence::Doubt;
 use partita_stored_run::secrets::load_hidden;
-use partita_stored_run::{RunFile, Summary};
+use partita_stored_run::{CheckKind, Summary};
 
 use super::shrink::triage::at_sight;
 use super::{exact_replay, on_ext4};
 use crate::judge;
-use crate::judge::circumstances::Circumstances;
-use crate::os::files;
 use crate::plan::Plan;
+use crate::run::cluster::setup::RunContext;
 use crate::run::control;
+use crate::run::finish::conclusion::{Repeats, STILL_TO_COME};
 use crate::run::virtual_time::departures::Departures;
 use crate::triage::Case;
-use crate::triage::known::Suppression;
-use crate::verdict::{CheckKind, Doubt};
+use crate::triage::known::{self, Suppression};
 
 /// One kind of further run.
 pub(crate) struct Repeat {
@@ -173,7 +173,7 @@ impl Confirmation<'_> {
             }
             let _during = on_begin(repeat);
             // The violation is on record, whatever happens now, and the other runs are compared with it.
-            judge::write_verdict(self.run, &summary)?;
+            partita_stored_run::write_verdict(self.run, &summary)?;
             let shown = (repeat.make)(self, &summary);
             summary
                 .facts
@@ -192,9 +192,14 @@ impl Confirmation<'_> {
         wanted: impl Fn(&Repeat) -> bool,
         on_begin: impl Fn(&Repeat),
     ) -> anyhow::Result<Confirmed> {
-        let summary = stored(self.run)?;
+        let summary = partita_stored_run::verdict(self.run)?;
         // A cluster that never ran has nothing that these runs could vary.
-        if Circumstances::read(self.run)?.has_crashed_at_start || !self.has_any(&summary, &wanted) {
+        if partita_stored_run::open(self.run)?
+            .evidence
+            .exits
+            .has_crashed_at_start
+            || !self.has_any(&summary, &wanted)
+        {
             let control = None;
             return Ok(Confirmed { summary, control });
         }
@@ -204,18 +209,66 @@ impl Confirmation<'_> {
     }
 }
 
+/// The repeats that a run makes itself, before it ends.
+pub(crate) struct OwnRepeats<'a> {
+    pub(crate) run: &'a RunContext<'a>,
+    /// `None` if a violation in virtual time counts, whichever calls were refused or faked.
+    pub(crate) departures: Option<Departures>,
+    /// Whether the caller repeats a violation itself, as far as it wants to.
+    pub(crate) once: bool,
+}
+
+impl OwnRepeats<'_> {
+    fn with_confirmation<T>(&self, work: impl FnOnce(&Confirmation<'_>) -> T) -> T {
+        let run = self.run;
+        let suppressions = known::read(&known::file(run.plan.target_as_named()));
+        work(&Confirmation {
+            run: &run.directory,
+            plan: run.plan,
+            departures: self.departures.as_ref(),
+            // Only hunts and matrices complain of that file.
+            suppressions: suppressions.as_deref().unwrap_or_default(),
+            time_in_hunt: None,
+            is_cancelled: &|| run.progress.is_interrupted(),
+        })
+    }
+
+    fn wants(&self, repeat: &Repeat, decide: bool) -> bool {
+        repeat.decides == decide && (!self.once || repeat.in_hunt == InHunt::ByItsRun)
+    }
+}
+
+impl Repeats for OwnRepeats<'_> {
+    fn may_decide(&self, summary: &Summary) -> bool {
+        self.with_confirmation(|it| it.has_any(summary, |it| self.wants(it, true)))
+    }
+
+    fn make(&self, summary: Summary, decide: bool) -> anyhow::Result<Summary> {
+        let RunContext { progress, times, .. } = self.run;
+        let on_begin = |repeat: &Repeat| {
+            match decide {
+                true => progress.phase(repeat.doing),
+                false => progress.on_terminal(&format!("{}; {STILL_TO_COME}", repeat.doing)),
+            }
+            times.lap(repeat.name)
+        };
+        let confirmed =
+            self.with_confirmation(|it| it.make(summary, |it| self.wants(it, decide), on_begin))?;
+        Ok(confirmed.summary)
+    }
+}
+
 /// Beside another violation, a late recovery has had no repeats of its own. This takes it back if shrinking has not seen it again.
 pub(crate) fn doubt_unrepeated_recovery(run: &Path) -> anyhow::Result<()> {
     let doubt = Doubt::Late("that did not repeat".into());
-    rewrite(run, &judge::add_doubt(run, stored(run)?, &doubt)?)
-}
-
-fn stored(run: &Path) -> anyhow::Result<Summary> {
-    files::read_json(&RunFile::Verdict.of(run))
+    rewrite(
+        run,
+        &judge::add_doubt(run, partita_stored_run::verdict(run)?, &doubt)?,
+    )
 }
 
 fn rewrite(run: &Path, summary: &Summary) -> anyhow::Result<()> {
-    judge::write_verdict(run, summary)?;
+    partita_stored_run::write_verdict(run, summary)?;
     partita_reports::write_loaded(&load_hidden(run)?)?;
     Ok(())
 }

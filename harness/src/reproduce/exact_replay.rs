@@ -13,7 +13,6 @@ use partita_stored_run::{RunFile, Summary};
 use partita_targets::{MESSAGES, RecordedMessage};
 
 use crate::judge::violations;
-use crate::os::files;
 use crate::plan::{Plan, RunRequest};
 use crate::run::directory::node_directory;
 use crate::run::job::{Job, Source};
@@ -193,7 +192,7 @@ pub(crate) fn what_was_compared(run: &Path, plan: &Plan) -> &'static str {
 /// # Errors
 /// When their files can't be read.
 pub(crate) fn parting(first: &Path, second: &Path) -> anyhow::Result<Option<Parting>> {
-    let summary: Summary = files::read_json(&RunFile::Verdict.of(first))?;
+    let summary: Summary = partita_stored_run::verdict(first)?;
     let zero = summary.time_zero_us.unwrap_or_default();
     let mut partings = Vec::new();
     for node in &summary.nodes {

@@ -10,7 +10,6 @@ use partita_history::counted;
 use partita_stored_run::{RunFile, Summary};
 
 use crate::judge::violations;
-use crate::os::files;
 use crate::plan::Plan;
 use crate::run::job::Job;
 use crate::run::subprocess;
@@ -33,7 +32,7 @@ pub(super) fn confirm(run: &Path, is_cancelled: &dyn Fn() -> bool) -> String {
 }
 
 fn try_it(run: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow::Result<String> {
-    let first: Summary = files::read_json(&RunFile::Verdict.of(run))?;
+    let first: Summary = partita_stored_run::verdict(run)?;
     ensure!(
         first.duration_ms <= DURATION_MAX_MS,
         "the run is too long to repeat; shrink it, and run the small plan"

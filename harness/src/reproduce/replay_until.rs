@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_history::{FaultOutcome, FaultPhase, History, Operation, Outcome, clock, counted};
-use partita_stored_run::RunFile;
 use partita_stored_run::hit::{Hit, Message, What};
+use partita_stored_run::{EndReason, RunFile};
 
 use crate::plan::{Plan, Until};
 use crate::reproduce::exact_replay;
@@ -15,7 +15,6 @@ use crate::run::job::{Job, Source};
 use crate::run::observe::hits;
 use crate::run::subprocess::{self, FinishedRun};
 use crate::run::virtual_time::timed_logs;
-use crate::verdict::EndReason;
 use crate::verdict::failure::{Failure, usage};
 
 /// How far back it looks.

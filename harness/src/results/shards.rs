@@ -6,7 +6,6 @@ use std::path::Path;
 use std::str::FromStr;
 
 use partita_history::printable;
-use partita_stored_run::RunFile;
 use serde::{Deserialize, Serialize};
 
 use crate::os::files;
@@ -122,12 +121,12 @@ impl Merged {
 
 /// The version of the target in this run directory, if it can be compared between machines.
 pub(crate) fn target_version(run: &Path) -> Option<String> {
-    let verdict: serde_json::Value = files::read_json(&RunFile::Verdict.of(run)).ok()?;
+    let version = partita_stored_run::verdict(run)
+        .ok()?
+        .facts
+        .remove(files::TARGET_VERSION)?;
     // A definition that can't ask for the version has the path of its program there.
-    verdict["facts"][files::TARGET_VERSION]
-        .as_str()
-        .filter(|version| !Path::new(version).is_absolute())
-        .map(str::to_owned)
+    (!Path::new(&version).is_absolute()).then_some(version)
 }
 
 impl Placement {

@@ -10,14 +10,14 @@ use partita_checker::Verdict;
 use partita_checker::findings::Fate;
 use partita_history::{FaultPhase, History, Outcome, Value, object, printable};
 use partita_reports::Report;
+use partita_stored_run::evidence::Doubt;
 use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::secrets::Secrets;
-use partita_stored_run::{FaultCount, Run};
+use partita_stored_run::{CheckKind, FaultCount, Run};
 
 use super::clients::{CALLS, Calls};
 use super::job::Job;
 use super::subprocess;
-use crate::judge::circumstances::Circumstances;
 use crate::judge::cluster::forgotten_term;
 use crate::judge::lagging_reads;
 use crate::judge::violations;
@@ -25,7 +25,6 @@ use crate::os::files;
 use crate::plan::{Load, OnViolation, Plan};
 use crate::text::console::shortened;
 use crate::triage::trigger::{Need, STOP, with_milder};
-use crate::verdict::{CheckKind, Doubt};
 
 /// The folder of a control that has failed, in that of its run or hunt.
 pub(crate) const FOLDER: &str = "control";
@@ -269,7 +268,8 @@ impl Trial {
                     Ending::Open(outcome.reason.clone())
                 }
                 true => {
-                    let doubted = Circumstances::read(&outcome.run_dir)?
+                    let doubted = partita_stored_run::verdict(&outcome.run_dir)?
+                        .details
                         .doubtful_steps
                         .into_values();
                     let doubted = String::from_iter(doubted.map(|it| format!("; but {it}")));

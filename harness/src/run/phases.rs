@@ -7,8 +7,9 @@ use std::sync::Arc;
 use futures_util::future::OptionFuture;
 use partita_checker::Verdict;
 use partita_nemesis::Cluster;
-use partita_stored_run::Summary;
+use partita_stored_run::evidence::{Nodes, Watched};
 use partita_stored_run::secrets::Secrets;
+use partita_stored_run::{EndReason, Summary};
 use partita_targets::Remark;
 use tokio::task::JoinSet;
 
@@ -17,6 +18,7 @@ use super::cluster::setup::RunContext;
 use super::cluster::startup::{self, LiveCluster};
 use super::finish::judging::{self, Judging};
 use super::finish::{after_verdict, diagnostics, last_look, store_evidence, teardown, used_files};
+use super::observe::exits::EarlyRecord;
 use super::observe::phase_timings::PhaseTimer;
 use super::observe::resources::{Hindrances, Sampling};
 use super::observe::seen::{Seen, TimeZero};
@@ -27,9 +29,7 @@ use super::watchers::Watchers;
 use super::watchers::online_checker::{OnlineChecker, Tap};
 use super::{load, recovery};
 use crate::judge;
-use crate::judge::evidence::{Nodes, Watched};
 use crate::plan::Load;
-use crate::verdict::EndReason;
 
 /// What has come of a run whose nodes are stopped.
 pub(crate) struct Ran {
@@ -44,7 +44,11 @@ pub(crate) struct Ran {
 pub(crate) async fn execute(run: &RunContext<'_>) -> Ran {
     // 2. Hosts and network come up.
     let preparing = run.times.first("preparation");
-    let cluster = match startup::connect(run).await {
+    let connected = async {
+        store_evidence::begin(run)?;
+        startup::connect(run).await
+    };
+    let cluster = match connected.await {
         Ok(cluster) => cluster,
         Err(error) => {
             return Ran {
@@ -75,13 +79,13 @@ pub(crate) async fn execute(run: &RunContext<'_>) -> Ran {
     // 6. The evidence is stored, and the judge reads it. Whatever comes of that, the nodes are stopped.
     let judging = async {
         last_look::check_agents(&cluster)?;
-        let (seen, ends, (), watched) = (seen?, ends?, recorded?, watched?);
+        let (seen, (), (), watched) = (seen?, ends?, recorded?, watched?);
         let Some(mut seen) = seen else { return Ok(None) };
         let (online, watched) = watched.unzip();
         seen.watched = watched.unwrap_or(seen.watched);
         run.progress.phase("checking");
         let _lap = run.times.lap("verdict");
-        let history = store_evidence::store(run, &cluster, zero, seen, ends)?;
+        let history = store_evidence::store(run, &cluster, zero, seen)?;
         judging::begin(run, history, online, test.tap).await.map(Some)
     };
     let judging = judging.await;
@@ -237,12 +241,12 @@ fn announce(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineChecker) ->
         live.clients.factory.target.clone(),
     );
     let (alarm, progress, mut tasks) = (online.alarm(), run.progress.clone(), JoinSet::new());
-    tasks.spawn(node_diagnostics::watch(
-        cluster,
-        target,
-        progress.clone(),
-        run.directory.clone(),
-    ));
+    let record = EarlyRecord {
+        run: run.directory.clone(),
+        zero: live.zero,
+        must_not_kill: (0..cluster.len()).map(|it| run.plan.must_not_kill(it)).collect(),
+    };
+    tasks.spawn(node_diagnostics::watch(cluster, target, progress.clone(), record));
     tasks.spawn(async move { progress.line(&alarm.await.describe()) });
     tasks
 }

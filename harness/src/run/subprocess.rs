@@ -14,17 +14,16 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use partita_checker::{Anomaly, Verdict};
 use partita_kernel::child::Parent;
-use partita_stored_run::{RunFile, Summary};
+use partita_stored_run::{CheckKind, EndReason, RunFile, Summary};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
 use super::job::{self, Job, Source};
-use crate::os::{files, own_executable};
+use crate::os::own_executable;
 use crate::plan::{LONGEST_MS, Plan, RunRequest};
 use crate::run::recovery::settling;
 use crate::run::virtual_time::environment::Environment;
 use crate::text::console::STEP_SUMMARY;
-use crate::verdict::{CheckKind, EndReason};
 
 /// How long a run may take apart from its load and its checker: to start, to recover and to write its report.
 const OVERHEAD: Duration = Duration::from_secs(180);
@@ -243,7 +242,7 @@ fn finish(
     }
     program.args(["--json", "--quiet", "--runs-dir"]).arg(runs_dir);
     let Printed { run_dir } = json_until(program, input, timeout, is_cancelled)?;
-    let summary = files::read_json(&RunFile::Verdict.of(&run_dir))?;
+    let summary = partita_stored_run::verdict(&run_dir)?;
     Ok(FinishedRun { run_dir, summary })
 }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use partita_checker::Verdict;
 use partita_history::printable;
-use partita_stored_run::RunFile;
+use partita_stored_run::{CheckKind, RunFile};
 
 use super::driver::{Driver, Turn};
 use super::tally::{Ending, Summary, Tally};
@@ -21,7 +21,6 @@ use crate::plan::Plan;
 use crate::run::job::{Job, Source};
 use crate::run::subprocess::{self, FinishedRun};
 use crate::text::units::counted;
-use crate::verdict::CheckKind;
 
 pub(crate) struct NodeSearch<'a> {
     pub(crate) driver: Driver<'a>,

@@ -10,7 +10,8 @@ use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Verdict};
 use partita_history::{Event, FaultEvent, History, OpEvent, Outcome, jsonl};
 use partita_simulator::{EventKind, Recorded, Scenario, TraceEvent, Violation};
-use partita_stored_run::{FORMAT, Metric, RunFile, Summary};
+use partita_stored_run::evidence::Evidence;
+use partita_stored_run::{CheckResults, EndReason, FORMAT, Metric, RunFile, Summary};
 use partita_workloads::Workload;
 
 use super::scenario_file;
@@ -18,7 +19,7 @@ use super::{SimulatedRun, diagram, fault_events, workload_adapter};
 use crate::os::files;
 use crate::registry::name_lookup;
 use crate::text::units::stamp;
-use crate::verdict::{self, CheckResults, EndReason};
+use crate::verdict;
 
 /// Virtual time begins here, so that the same run gives the same bytes.
 const TIME_ZERO: &str = "1970-01-01T00:00:00Z";
@@ -100,16 +101,14 @@ impl RunDirectory {
                 jsonl::write(&mut fault_lines, event)?;
             }
         }
-        files::save(&RunFile::History.of(&path), lines)?;
-        files::save(&RunFile::Faults.of(&path), fault_lines)?;
-        files::save(&RunFile::Metrics.of(&path), metrics(recorded)?)?;
-        let diagram = diagram::diagram(&scenario.protocol, run);
-        files::save(&RunFile::Messages.of(&path), serde_json::to_vec(&diagram)?)?;
-        files::save(&path.join("scenario.json"), scenario_file::text(scenario)?)?;
+        RunFile::History.write(&path, lines)?;
+        RunFile::Faults.write(&path, fault_lines)?;
+        RunFile::Metrics.write(&path, metrics(recorded)?)?;
+        RunFile::Messages.write_json(&path, &diagram::diagram(&scenario.protocol, run))?;
+        RunFile::Scenario.write(&path, scenario_file::text(scenario)?)?;
         for (node, log) in logs(&recorded.events) {
-            let folder = path.join("nodes").join(node);
-            fs::create_dir_all(&folder)?;
-            files::save(&folder.join("node.log"), log)?;
+            fs::create_dir_all(partita_stored_run::node_directory(&path, &node))?;
+            files::save(&partita_stored_run::node_log(&path, &node), log)?;
         }
         let history = History::from_events(events).context("the history of a simulated run")?;
         let (results, findings) = check(recorded, &history, workload)?;
@@ -122,7 +121,16 @@ impl RunDirectory {
             command,
             ..summary(scenario, recorded)
         };
-        let report = verdict::conclude(&path, summary, history, results, &findings)?;
+        let summary = Summary {
+            // A simulation has no weak passes: its outages are meant, and the remedies are options of real runs.
+            tested: None,
+            ..verdict::decide(summary, &history, results)
+        };
+        Evidence::of_results(&summary).write(&path)?;
+        partita_stored_run::write_verdict(&path, &summary)?;
+        partita_stored_run::write_findings(&path, &findings)?;
+        let stored = partita_stored_run::load_judged(&path, summary, history)?;
+        let report = partita_reports::Report::new(&stored, &findings).write_and_pack(|| ())?;
         if self.is_latest() {
             files::point_latest(&self.runs, &path)
                 .with_context(|| format!("can't create `{}/latest`", self.runs.display()))?;
@@ -391,6 +399,9 @@ mod tests {
         );
         let (again, _) = written("zab", "early-broadcast", None, run.summary.seed);
         run.directory.clone_from(&again.directory);
-        assert!(again == run, "two runs of a seed differ");
+        assert!(
+            format!("{again:?}") == format!("{run:?}"),
+            "two runs of a seed differ"
+        );
     }
 }

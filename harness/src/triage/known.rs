@@ -7,12 +7,12 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, ensure};
 use partita_checker::{Anomaly, AnomalyKind};
 use partita_history::printable;
+use partita_stored_run::CheckKind;
 use serde::{Deserialize, Serialize};
 
 use super::Case;
 use super::signature::{HISTORY, LAGGING, ORDER, Signature, UNAVAILABLE, family};
 use super::trigger::{Need, Trigger, with_milder};
-use crate::verdict::CheckKind;
 
 /// One `[[known]]`. A field that is empty matches anything.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -14,13 +14,13 @@ pub(crate) mod trigger;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
+use partita_stored_run::Site;
 use serde::{Deserialize, Serialize};
 
 use self::known::Suppression;
 use self::signature::Signature;
 use self::tries::Tries;
 use self::trigger::{Need, Trigger};
-use crate::verdict::Site;
 
 /// A case is forgotten once it has stayed away for so many nights, unless further tries can still show whether it is fixed.
 const REMEMBERED_NIGHTS: u64 = 30;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use partita_history::{clock, counted, printable};
-use partita_stored_run::RunFile;
+use partita_stored_run::{CheckKind, RunFile};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 
@@ -16,7 +16,6 @@ use super::{Case, Shrank};
 use crate::os::own_executable::{command, from_here, quoted};
 use crate::text::console::shortened;
 use crate::text::html_builder::{Html, html};
-use crate::verdict::CheckKind;
 
 /// In the directory of a hunt, the folder with the plans of earlier findings.
 pub(crate) const PLANS: &str = "plans";

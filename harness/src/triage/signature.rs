@@ -5,9 +5,8 @@
 //! user's own check are related, so each of them is a family of its own.
 
 use partita_checker::{Analysis, Anomaly, AnomalyFamily, Model};
+use partita_stored_run::CheckKind;
 use serde::{Deserialize, Serialize};
-
-use crate::verdict::CheckKind;
 
 /// All checks of what clients saw count as one, since one loss can fail those of several models.
 pub(crate) const HISTORY: &str = "history";

@@ -1,146 +1,109 @@
-//! The reasons to think that a violation may not be the system's. None of them ever makes a pass of it.
-
-use std::time::Duration;
+//! What a doubt does to a violation. None ever makes a pass of it.
 
 use partita_checker::{Analysis, Verdict};
-use partita_stored_run::{CONTROL, LAG, Summary};
-use serde::{Deserialize, Serialize};
+use partita_stored_run::evidence::{Doubt, NEVER_RIGHT};
+use partita_stored_run::{CONTROL, CheckKind, LAG, Summary};
 
-use super::CheckKind;
-
-pub(crate) const NEVER_RIGHT: &str = "even with one client and no fault, nothing that was written was read back, so the definition probably describes a call wrongly";
-
-/// A run stores those that took another run to find, so variants and fields keep their names.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Doubt {
-    /// These checks fail in the control too.
-    FailsAlone {
-        checks: Vec<CheckKind>,
-        suspects: String,
-        shown: String,
-    },
-    /// The same, and no read there was ever right.
-    NeverRight(Vec<CheckKind>, String),
-    /// Virtual time has refused or faked these calls, and no run in real time has had the violation.
-    UnlikeLinux(String),
-    /// The machine may have been busy, and no repeat has had the late recovery. The clause says what the repeats did.
-    Late(String),
-    /// The signal that interrupted the run has ended nodes, too.
-    Cancelled,
-    /// The machine stood still for so long while the cluster was to recover.
-    Standstill(Duration),
-    /// Something outside the test has kept nodes from working, in this way.
-    Disturbed(String),
-    /// Padded values may have filled the system, which gave this error.
-    Full(String),
-    /// A node was killed that need not survive that. The `earlier` checks had failed by then.
-    UnpromisedKill {
-        preface: String,
-        earlier: Vec<CheckKind>,
-    },
+fn concerns(doubt: &Doubt, check: CheckKind) -> bool {
+    use CheckKind::{Members, Processes, Recovery, Settle};
+    match doubt {
+        Doubt::FailsAlone { checks, .. } | Doubt::NeverRight(checks, _) => checks.contains(&check),
+        Doubt::UnlikeLinux(_) => true,
+        // No disturbance makes a correct system give a wrong answer.
+        Doubt::Disturbed(_) => !check.is_of_history(),
+        Doubt::Full(_) | Doubt::Late(_) => check == Recovery,
+        // The history is checked again up to the kill.
+        Doubt::UnpromisedKill { earlier, .. } => !check.is_of_history() && !earlier.contains(&check),
+        Doubt::Cancelled => [Processes, Recovery, Settle, Members].contains(&check),
+        Doubt::Standstill(_) => [Recovery, Settle, Members].contains(&check),
+    }
 }
 
-impl Doubt {
-    fn concerns(&self, check: CheckKind) -> bool {
-        use CheckKind::{Members, Processes, Recovery, Settle};
-        match self {
-            Doubt::FailsAlone { checks, .. } | Doubt::NeverRight(checks, _) => checks.contains(&check),
-            Doubt::UnlikeLinux(_) => true,
-            // No disturbance makes a correct system give a wrong answer.
-            Doubt::Disturbed(_) => !check.is_of_history(),
-            Doubt::Full(_) | Doubt::Late(_) => check == Recovery,
-            // The history is checked again up to the kill.
-            Doubt::UnpromisedKill { earlier, .. } => !check.is_of_history() && !earlier.contains(&check),
-            Doubt::Cancelled => [Processes, Recovery, Settle, Members].contains(&check),
-            Doubt::Standstill(_) => [Recovery, Settle, Members].contains(&check),
-        }
-    }
-
-    fn weaken(&self, check: &mut Analysis) {
-        let reason = &check.reason;
-        (check.verdict, check.reason) = match self {
-            Doubt::FailsAlone { .. } => return,
-            Doubt::NeverRight(..) => (Verdict::NotExercised, NEVER_RIGHT.into()),
-            // It keeps its anomalies, so that the user can still look for the cause.
-            Doubt::UnlikeLinux(calls) => (
-                Verdict::Unknown,
-                format!(
-                    "virtual time {calls}, and no run in real time has confirmed this violation: {reason}"
-                ),
+fn weaken(doubt: &Doubt, check: &mut Analysis) {
+    let reason = &check.reason;
+    (check.verdict, check.reason) = match doubt {
+        Doubt::FailsAlone { .. } => return,
+        Doubt::NeverRight(..) => (Verdict::NotExercised, NEVER_RIGHT.into()),
+        // It keeps its anomalies, so that the user can still look for the cause.
+        Doubt::UnlikeLinux(calls) => (
+            Verdict::Unknown,
+            format!("virtual time {calls}, and no run in real time has confirmed this violation: {reason}"),
+        ),
+        Doubt::Late(repeats) => (
+            Verdict::Unknown,
+            format!(
+                "{}; but its machine may have been busy, and {repeats}",
+                reason.lines().next().unwrap_or_default()
             ),
-            Doubt::Late(repeats) => (
-                Verdict::Unknown,
-                format!(
-                    "{}; but its machine may have been busy, and {repeats}",
-                    reason.lines().next().unwrap_or_default()
-                ),
-            ),
-            Doubt::Disturbed(why) => (
-                Verdict::HarnessFailure,
-                format!("{reason}; but the system may not be to blame: {why}"),
-            ),
-            Doubt::Full(error) => (
-                Verdict::NotExercised,
-                format!(
-                    "the system did not serve again, but the padded values may have filled it: `{error}`. Lower --value-size, --rate or \
+        ),
+        Doubt::Disturbed(why) => (
+            Verdict::HarnessFailure,
+            format!("{reason}; but the system may not be to blame: {why}"),
+        ),
+        Doubt::Full(error) => (
+            Verdict::NotExercised,
+            format!(
+                "the system did not serve again, but the padded values may have filled it: `{error}`. Lower --value-size, --rate or \
                      --time-limit"
-                ),
             ),
-            Doubt::UnpromisedKill { preface, .. } => (Verdict::Unknown, format!("{preface}{reason}")),
-            Doubt::Cancelled => (
-                Verdict::NotExercised,
-                "the signal that interrupted the run has ended nodes, too".into(),
+        ),
+        Doubt::UnpromisedKill { preface, .. } => (Verdict::Unknown, format!("{preface}{reason}")),
+        Doubt::Cancelled => (
+            Verdict::NotExercised,
+            "the signal that interrupted the run has ended nodes, too".into(),
+        ),
+        Doubt::Standstill(time) => (
+            Verdict::NotExercised,
+            format!(
+                "the machine stood still for {} s while the cluster was to recover",
+                time.as_secs()
             ),
-            Doubt::Standstill(time) => (
-                Verdict::NotExercised,
-                format!(
-                    "the machine stood still for {} s while the cluster was to recover",
-                    time.as_secs()
-                ),
-            ),
-        };
-        if check.verdict == Verdict::NotExercised {
-            check.anomalies.clear();
-        }
+        ),
+    };
+    if check.verdict == Verdict::NotExercised {
+        check.anomalies.clear();
     }
+}
 
-    /// Applies it to the violations that it concerns.
-    pub(super) fn applied(&self, mut summary: Summary) -> Summary {
-        // A failure of the harness would outrank the violation that stands.
-        let stands = |it: &Analysis| it.verdict == Verdict::Invalid && !self.concerns(CheckKind::of(it));
-        if matches!(self, Doubt::Disturbed(_)) && summary.checks.iter().any(stands) {
-            return summary;
-        }
-        for check in summary
-            .checks
-            .iter_mut()
-            .filter(|it| it.verdict == Verdict::Invalid && self.concerns(CheckKind::of(it)))
-        {
-            self.weaken(check);
-            let note = match self {
-                // The run has the same explanation.
-                Doubt::FailsAlone { .. } if summary.facts.contains_key(LAG) => continue,
-                // The headline has just told the same invariant.
-                Doubt::FailsAlone { suspects, checks, .. } if checks[..] == [CheckKind::Consensus] => {
-                    format!("it also fails {suspects}")
-                }
-                Doubt::FailsAlone { suspects, shown, .. } => {
-                    format!("it also fails {suspects}. That control showed: {shown}")
-                }
-                Doubt::NeverRight(_, shown) => format!("with one client and no fault: {shown}"),
-                _ => continue,
-            };
-            summary.facts.insert(CONTROL.into(), note);
-        }
-        summary
+/// Applies a doubt to the violations that it concerns.
+pub(super) fn applied(doubt: &Doubt, mut summary: Summary) -> Summary {
+    // A failure of the harness would outrank the violation that stands.
+    let stands = |it: &Analysis| it.verdict == Verdict::Invalid && !concerns(doubt, CheckKind::of(it));
+    if matches!(doubt, Doubt::Disturbed(_)) && summary.checks.iter().any(stands) {
+        return summary;
     }
+    for check in summary
+        .checks
+        .iter_mut()
+        .filter(|it| it.verdict == Verdict::Invalid && concerns(doubt, CheckKind::of(it)))
+    {
+        weaken(doubt, check);
+        let note = match doubt {
+            // The run has the same explanation.
+            Doubt::FailsAlone { .. } if summary.facts.contains_key(LAG) => continue,
+            // The headline has just told the same invariant.
+            Doubt::FailsAlone { suspects, checks, .. } if checks[..] == [CheckKind::Consensus] => {
+                format!("it also fails {suspects}")
+            }
+            Doubt::FailsAlone { suspects, shown, .. } => {
+                format!("it also fails {suspects}. That control showed: {shown}")
+            }
+            Doubt::NeverRight(_, shown) => format!("with one client and no fault: {shown}"),
+            _ => continue,
+        };
+        summary.facts.insert(CONTROL.into(), note);
+    }
+    summary
 }
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
+    use partita_stored_run::{CheckOutcome, CheckResults};
+
     use super::*;
-    use crate::verdict::{CheckOutcome, CheckResults, decide, weigh};
+    use crate::verdict::{decide, weigh};
 
     #[test]
     fn a_doubt_weakens_only_what_it_can_explain_and_makes_no_pass() {

@@ -1,57 +1,19 @@
-//! From a history and the results of its checks to the verdict, `verdict.json` and the report.
+//! From a history and the results of its checks to the verdict.
 //!
-//! Real and simulated runs both end here, so nothing in this module needs a cluster, a plan or Linux. [`conclude`] goes
-//! the whole way. A real run takes the same steps one by one, because it prints the verdict before the report is ready.
+//! Real and simulated runs both end here, so nothing in this module needs a cluster, a plan or Linux.
 //!
 //! A command that reaches no verdict ends in a [`failure`].
 
-mod check_kinds;
-pub(crate) mod doubt;
+mod doubt;
 pub(crate) mod failure;
-mod outcome;
-mod site;
 
 use std::cmp::Reverse;
-use std::panic::resume_unwind;
-use std::path::{Path, PathBuf};
 
-use anyhow::Context;
-use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Model, ObjectLevel, Verdict};
 use partita_history::{History, Outcome, counted};
-use partita_reports::Report;
+use partita_stored_run::evidence::Doubt;
 use partita_stored_run::measures::count_faults;
-use partita_stored_run::{Listed, Outcomes, Rate, RunFile, Summary, Tested};
-
-pub(crate) use self::check_kinds::{CheckKind, EndReason};
-pub(crate) use self::doubt::Doubt;
-pub(crate) use self::outcome::{CheckOutcome, CheckResults, Held};
-pub(crate) use self::site::Site;
-use crate::os::files;
-
-/// The fact that names a failed recovery.
-pub(crate) const NOT_RECOVERED: &str = "not recovered";
-
-/// Decides the verdict of a run whose other files are in `directory`, and writes it and the reports. Returns the path of
-/// the HTML report.
-///
-/// # Errors
-/// When a file can't be read or written.
-pub(crate) fn conclude(
-    directory: &Path,
-    summary: Summary,
-    history: History,
-    checked: CheckResults,
-    findings: &[Findings],
-) -> anyhow::Result<PathBuf> {
-    let mut summary = decide(summary, &history, checked);
-    // A simulation has no weak passes: its outages are meant, and the remedies are options of real runs.
-    summary.tested = None;
-    write(directory, &summary, &[])?;
-    partita_reports::write_findings(directory, findings)?;
-    let run = partita_stored_run::load_judged(directory, summary, history)?;
-    write_reports(&Report::new(&run, findings), || ())
-}
+use partita_stored_run::{CheckKind, CheckResults, EndReason, Outcomes, Rate, Summary, Tested};
 
 /// Fills in the verdict, which is the worst of all checks, its reason, and the counts.
 pub(crate) fn decide(mut summary: Summary, history: &History, checked: CheckResults) -> Summary {
@@ -67,7 +29,9 @@ pub(crate) fn decide(mut summary: Summary, history: &History, checked: CheckResu
         .effort()
         .strength(&summary.checks, history)
         .map(|mut strength| {
-            strength.weaknesses.extend(checked.weaknesses);
+            let mut others = checked.weaknesses;
+            others.retain(|it| !strength.weaknesses.contains(it));
+            strength.weaknesses.extend(others);
             Tested::from(strength)
         });
     weigh(summary, &[])
@@ -75,7 +39,9 @@ pub(crate) fn decide(mut summary: Summary, history: &History, checked: CheckResu
 
 /// Lets the doubts take back the violations that they concern, and joins what is left to the verdict.
 pub(crate) fn weigh(summary: Summary, doubts: &[Doubt]) -> Summary {
-    let mut summary = doubts.iter().fold(summary, |summary, it| it.applied(summary));
+    let mut summary = doubts
+        .iter()
+        .fold(summary, |summary, it| doubt::applied(it, summary));
     let exercised = match summary.not_exercised.is_empty() {
         true => Verdict::Valid,
         false => Verdict::NotExercised,
@@ -114,6 +80,7 @@ pub(crate) fn fail(mut summary: Summary, error: &anyhow::Error) -> Summary {
     summary.verdict = Verdict::HarnessFailure;
     summary.exit_code = summary.verdict.exit_code();
     summary.reason = failure::with_causes(error);
+    summary.violations.clear();
     summary
 }
 
@@ -209,50 +176,18 @@ fn reason_for_pass(summary: &Summary) -> String {
     }
 }
 
-/// Writes `verdict.json`.
-pub(crate) fn write(directory: &Path, summary: &Summary, violations: &[Listed]) -> anyhow::Result<()> {
-    #[derive(serde::Serialize)]
-    struct Stored<'a> {
-        #[serde(flatten)]
-        summary: &'a Summary,
-        #[serde(skip_serializing_if = "<[_]>::is_empty")]
-        violations: &'a [Listed],
-    }
-    let text = serde_json::to_string_pretty(&Stored { summary, violations })?;
-    files::write(directory, RunFile::Verdict.name(), &text)
-}
-
-/// Writes the reports, and meanwhile compresses the history, for as long as the result of `time_compression` lives. Returns
-/// the path of the HTML report.
-pub(crate) fn write_reports<T>(
-    run: &Report<'_>,
-    time_compression: impl FnOnce() -> T + Send,
-) -> anyhow::Result<PathBuf> {
-    std::thread::scope(|scope| {
-        let compressed = scope.spawn(|| {
-            let _timer = time_compression();
-            partita_stored_run::compression::pack(&run.directory)
-        });
-        let report = run.write().context("can't write the report")?;
-        let compressed = compressed.join().unwrap_or_else(|panic| resume_unwind(panic));
-        compressed.context("can't compress the history")?;
-        Ok(report)
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use partita_history::jsonl;
+    use partita_stored_run::{CheckOutcome, Held};
 
     use super::*;
 
     #[test]
-    fn a_history_and_its_findings_become_a_verdict_and_a_report_without_a_cluster() {
+    fn the_worst_result_gives_the_verdict_and_its_reason() {
         let lines = "{\"time\":0,\"process\":1,\"type\":\"invoke\",\"f\":\"write\",\"value\":1}\n\
                      {\"time\":7000000,\"process\":1,\"type\":\"ok\",\"f\":\"write\",\"value\":1}\n";
         let concluded = |results: &[(CheckKind, CheckOutcome)]| {
-            let directory = tempfile::tempdir().unwrap();
-            std::fs::write(directory.path().join("history.jsonl"), lines).unwrap();
             let mut checked = CheckResults {
                 ended: EndReason::Completed,
                 ..CheckResults::default()
@@ -261,9 +196,7 @@ mod tests {
                 checked.add(*kind, result.clone());
             }
             let history = jsonl::read(lines.as_bytes(), false).unwrap();
-            let report = conclude(directory.path(), Summary::default(), history, checked, &[]).unwrap();
-            assert!(report.is_file() && !directory.path().join("history.jsonl").exists());
-            let summary = partita_stored_run::load(directory.path()).unwrap().summary;
+            let summary = decide(Summary::default(), &history, checked);
             assert_eq!((summary.ended.as_str(), summary.duration_ms), ("all was done", 7));
             (summary.exit_code, summary.checks.len(), summary.reason)
         };

@@ -2,8 +2,8 @@
 
 use partita_checker::{Analysis, Verdict};
 use partita_stored_run::diagram::MarkKind;
-use partita_stored_run::{Listed, RunFile, STACK, history_queries, read_json};
-use serde::{Deserialize, Serialize};
+use partita_stored_run::{Listed, STACK, history_queries};
+use serde::Serialize;
 
 use super::anomaly::ANOMALIES_MAX;
 use super::seconds;
@@ -34,29 +34,6 @@ pub(super) struct Finding {
     /// The position of its drawing.
     anomaly: Option<usize>,
     invariant: Option<String>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Circumstances {
-    broken_invariants: Vec<Invariant>,
-    crashes: Vec<Crash>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Invariant {
-    name: String,
-    story: String,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Crash {
-    node: String,
-    time: Option<u64>,
-    last_words: String,
-    stack: String,
 }
 
 /// The first line of a reason, and the lines that it quotes.
@@ -96,7 +73,11 @@ fn of_clients(run: &Report<'_>) -> Vec<Finding> {
     Vec::from_iter(anomalies.map(|(at, (check, anomaly))| {
         let culprit = run.history.get(anomaly.culprit);
         let node = culprit.and_then(|it| it.node).map(|it| format!(" ({it})"));
-        let mut listed = run.violations.iter().filter(|it| it.check == check.checker);
+        let mut listed = run
+            .summary
+            .violations
+            .iter()
+            .filter(|it| it.check == check.checker);
         let time = culprit.map(|it| history_queries::ended(&it));
         Finding {
             check: check.checker.clone(),
@@ -111,20 +92,24 @@ fn of_clients(run: &Report<'_>) -> Vec<Finding> {
 }
 
 fn of_nodes(run: &Report<'_>) -> Vec<Finding> {
-    // The picture of the logs says so if the file can't be read.
-    let stored = (run.plan.is_some()).then(|| read_json(&RunFile::Circumstances.of(&run.directory)).ok()?);
-    let stored: Circumstances = stored.flatten().unwrap_or_default();
     let failed = run.summary.checks.iter();
     let failed = failed.filter(|it| it.verdict == Verdict::Invalid && it.anomalies.is_empty());
     let all = failed.flat_map(|check| listed(run, check).into_iter().map(move |it| (check, it)));
     Vec::from_iter(all.take(OF_NODES_MAX).map(|(check, listed)| {
-        let mut broken = stored
+        let mut broken = run
+            .summary
+            .details
             .broken_invariants
             .iter()
             .filter(|_| check.checker == "consensus");
-        let invariant =
-            broken.find(|it| listed.name.ends_with(&format!(" {}", it.name)) || run.violations.is_empty());
-        let mut crashes = stored.crashes.iter().filter(|_| check.checker == "processes");
+        let invariant = broken
+            .find(|it| listed.name.ends_with(&format!(" {}", it.name)) || run.summary.violations.is_empty());
+        let mut crashes = run
+            .evidence
+            .exits
+            .crashes
+            .iter()
+            .filter(|_| check.checker == "processes");
         let crash = crashes.find(|it| it.time == listed.time && listed.nodes.contains(&it.node));
         let (mut text, mut quote) = split(&run.sentence(invariant.map_or(&check.reason, |it| &it.story)));
         if let Some(crash) = crash.filter(|it| !it.stack.is_empty()) {
@@ -149,7 +134,8 @@ fn of_nodes(run: &Report<'_>) -> Vec<Finding> {
 /// The violations of a check. A simulation and a run of an earlier version list none, so the check stands for one.
 fn listed(run: &Report<'_>, check: &Analysis) -> Vec<Listed> {
     let own = Vec::from_iter(
-        run.violations
+        run.summary
+            .violations
             .iter()
             .filter(|it| it.check == check.checker)
             .cloned(),

@@ -115,7 +115,7 @@ fn outage(run: &Report<'_>) -> Option<u64> {
         .iter()
         .filter(|it| it.verdict == partita_checker::Verdict::Invalid);
     failed.find(|it| it.checker == "max-outage")?;
-    Some(run.clues.liveness.longest_outage.as_ref()?.start)
+    Some(run.summary.details.longest_outage()?.start)
 }
 
 fn merged(

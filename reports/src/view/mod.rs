@@ -177,7 +177,7 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
         group: summary.facts.get(shown_group::SHOWN),
         wrong_answers: wrong_answers::moments(run),
         timeline: metrics_over_time::timeline(run, bands)
-            .map(|it| it.marking(run.clues.liveness.longest_outage.as_ref())),
+            .map(|it| it.marking(run.summary.details.longest_outage())),
         replicated_log,
         work: coverage::coverage(run),
         faults: faults::table(&run.history),

@@ -133,7 +133,7 @@ fn unavailable(run: &Report<'_>) -> Unavailable {
 
 /// From the end of the load to the next request. Clients then only wait for old requests, which says nothing about new ones.
 fn pause_after_load(run: &Report<'_>) -> Range<u64> {
-    let ended = run.clues.load_ended.unwrap_or(u64::MAX);
+    let ended = run.evidence.load.stopped_at.unwrap_or(u64::MAX);
     let later = run
         .history
         .rows()

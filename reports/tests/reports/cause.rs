@@ -4,7 +4,7 @@ use std::fs;
 
 use partita_history::{Event, FaultPhase};
 use partita_reports::{Report, bug_report, html, markdown, text};
-use partita_stored_run::{cause, load};
+use partita_stored_run::{RunFile, cause, load};
 use serde_json::{Value, json};
 
 use crate::sample::{self, HOSTILE};
@@ -31,7 +31,7 @@ fn run_with(faults: &[(&str, &str)], hits: &[Value], cause: Option<Value>) -> Wr
     let hits = String::from_iter(hits.iter().map(|it| format!("{it}\n")));
     fs::write(run.directory.join("hits.jsonl"), hits).unwrap();
     if let Some(cause) = cause {
-        fs::write(run.directory.join(cause::FILE), cause.to_string()).unwrap();
+        fs::write(RunFile::Cause.of(&run.directory), cause.to_string()).unwrap();
     }
     run
 }
@@ -175,7 +175,7 @@ fn other_runs_claim_no_cause() {
     let kept = run.directory.join("case-1");
     fs::create_dir(&kept).unwrap();
     fs::write(
-        kept.join(cause::FILE),
+        RunFile::Cause.of(&kept),
         json!({"plan_sha256": cause::digest("seed = 1")}).to_string(),
     )
     .unwrap();

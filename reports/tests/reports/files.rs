@@ -100,7 +100,10 @@ fn a_packed_run_reads_as_before() {
         let before = load(&run.directory).unwrap();
         compression::pack(&run.directory).unwrap();
         assert!(!at("history.jsonl").exists() && !at("metrics.jsonl").exists());
-        assert_eq!(load(&run.directory).unwrap(), before);
+        assert_eq!(
+            format!("{:?}", load(&run.directory).unwrap()),
+            format!("{before:?}")
+        );
         let alone = partita_stored_run::history(&run.directory).unwrap().unwrap();
         assert_eq!(alone.len(), before.history.len());
         // One that was broken off while it was packed has both: the plain one is whole.

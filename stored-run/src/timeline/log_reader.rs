@@ -20,7 +20,7 @@ pub struct LogReader<'a> {
     /// Whether a fault has changed the clock that stamps the lines.
     is_skewed: bool,
     /// How far the timestamps are ahead of UTC. The first tells.
-    pub(super) zone_us: Option<i64>,
+    pub(crate) zone_us: Option<i64>,
     /// Go's default logger gives whole seconds. Such a line would put an election up to a second too early, before the polls that
     /// it followed.
     has_fractions: bool,

@@ -8,7 +8,6 @@
 
 mod log_reader;
 mod tenures;
-mod unread_logs;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -63,7 +62,7 @@ impl Timeline {
         };
         let stored = stored.map(|it| crate::shown_group::shown(run, &it).unwrap_or(it));
         let mut record = stored.unwrap_or_else(|| NodeRecord::of_metrics(run.metrics.clone()));
-        unread_logs::fill_in(&mut record, run);
+        crate::upgrade::logs::fill_in(&mut record, run);
         Timeline {
             problem,
             ..Timeline::of(&record)

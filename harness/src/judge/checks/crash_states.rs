@@ -1,7 +1,8 @@
 //! Says on how many crash states the store was right. One on which it is wrong becomes a test case, which the other checks judge.
 
+use partita_stored_run::{CheckOutcome, EndReason, Held};
+
 use super::Case;
-use crate::verdict::{CheckOutcome, EndReason, Held};
 
 pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
     let tried = &run.evidence.load.test_cases;

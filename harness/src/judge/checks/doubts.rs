@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
+use partita_stored_run::CheckKind;
+use partita_stored_run::evidence::Doubt;
+
 use super::{Case, out_of_room};
-use crate::verdict::{CheckKind, Doubt};
 
 /// In the order in which they are applied.
 pub(super) fn all(run: &Case<'_>) -> Vec<Doubt> {
@@ -20,8 +22,8 @@ pub(super) fn all(run: &Case<'_>) -> Vec<Doubt> {
 
 /// It concerns each violation that is not known to have come first.
 fn unpromised_kill(run: &Case<'_>) -> Option<Doubt> {
-    let kill = run.circumstances.unpromised_kill.as_ref()?;
-    let logged = run.circumstances.logged_errors.first();
+    let kill = run.evidence.unpromised_kill.as_ref()?;
+    let logged = run.evidence.logs.errors.first();
     let times = [
         (CheckKind::Processes, run.evidence.exits.first),
         (CheckKind::Assertions, run.evidence.watched.assertion_failed),

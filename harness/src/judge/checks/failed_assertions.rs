@@ -1,9 +1,9 @@
 //! Holds a failed assertion against the system, unless it came after a fault that the system does not promise to survive.
 
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
+use partita_stored_run::CheckOutcome;
 
 use super::Case;
-use crate::verdict::CheckOutcome;
 
 pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
     let (nodes, unpromised) = (&run.evidence.run.nodes, &run.evidence.expected.faults.unpromised);

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use partita_history::ordered_map::{REOPEN, RESTART};
 use partita_history::{FaultPhase, Outcome, object};
+use partita_stored_run::CheckOutcome::{self, Skipped};
 use partita_stored_run::Outcomes;
 
 use super::Case;
 use crate::judge::broken_clients;
-use crate::verdict::CheckOutcome::{self, Skipped};
 
 pub(super) fn faults(run: &Case<'_>) -> Option<CheckOutcome> {
     run.evidence.expected.faults.left_out.clone().map(Skipped)

@@ -1,9 +1,8 @@
 //! Gives a run the results of the [check of liveness](crate::judge::liveness), or says why there are none.
 
-use partita_stored_run::OUTAGE;
+use partita_stored_run::{CheckKind, CheckOutcome, OUTAGE};
 
 use super::Case;
-use crate::verdict::{CheckKind, CheckOutcome};
 
 pub(super) fn check(run: &Case<'_>, kind: CheckKind) -> Option<CheckOutcome> {
     let Some(liveness) = &run.measured.liveness else {

@@ -1,12 +1,12 @@
 //! Checks that no log has a sanitizer's report, or a line that the definition forbids.
 
 use partita_history::counted;
+use partita_stored_run::{CheckOutcome, Held};
 
 use super::Case;
-use crate::verdict::{CheckOutcome, Held};
 
 pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
-    let Some((first, others)) = run.circumstances.logged_errors.split_first() else {
+    let Some((first, others)) = run.evidence.logs.errors.split_first() else {
         // Nothing tells whether a program has a sanitizer, so a pass speaks only of the patterns.
         if !run.evidence.expected.has_forbidden_logs {
             return None;

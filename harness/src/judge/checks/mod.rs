@@ -9,10 +9,12 @@ mod fallbacks;
 mod liveness;
 mod logged_errors;
 mod out_of_room;
-mod ran_as_planned;
+pub(super) mod ran_as_planned;
 mod recovery;
+pub(super) mod stored_results;
 mod thresholds;
 mod unconfirmed_healing;
+pub(super) mod unfinished;
 mod unfit_pointers;
 mod unparsed_read_responses;
 mod unreadable_keys;
@@ -23,29 +25,29 @@ use std::path::Path;
 
 use partita_checker::{Analysis, Verdict};
 use partita_history::{History, clock, printable};
+use partita_stored_run::evidence::{Doubt, Evidence, Extent, Settling};
 use partita_stored_run::node_record::NodeRecord;
-use partita_stored_run::{LEAK, MACHINE, RunFile, Summary, resources};
+use partita_stored_run::{
+    CheckKind, CheckOutcome, CheckResults, EndReason, LEAK, MACHINE, NOT_CONVERGED, NOT_SETTLED, RunFile,
+    Summary, resources,
+};
 use partita_targets::Remark;
 
-use super::evidence::Evidence;
 use super::gossip_stats::{Figures, StableLatency};
-use super::work_in_flight::{NOT_CONVERGED, NOT_SETTLED, Settling, seconds};
+use super::work_in_flight::{at_final_reads, seconds};
 use super::{actual_message_latency, expiring_keys, remarks};
-use crate::judge::circumstances::Circumstances;
 use crate::judge::cluster::ClusterChecks;
 use crate::judge::late_work::Work;
 use crate::judge::liveness::Liveness;
 use crate::text::log_templates::readable;
-use crate::verdict::{self, CheckKind, CheckOutcome, CheckResults, Doubt, EndReason};
+use crate::verdict;
 
 /// Returns `None` if the run claims nothing of this kind.
 type Check = fn(&Case<'_>) -> Option<CheckOutcome>;
 
 /// In the order in which their results are stored.
 const CHECKS: &[(CheckKind, Check)] = &[
-    (CheckKind::Answers, |run| {
-        remarks::breach(&run.evidence.nodes.remarks).map(CheckOutcome::Undecided)
-    }),
+    (CheckKind::Answers, breach),
     (CheckKind::Answers, unparsed_read_responses::check),
     (CheckKind::Answers, |run| {
         run.evidence.load.sql_control.clone().map(CheckOutcome::Undecided)
@@ -99,16 +101,34 @@ const CHECKS: &[(CheckKind, Check)] = &[
     (CheckKind::Functions, fallbacks::functions),
 ];
 
+/// The checks that rest only on what a run records while it goes on. A run with less than its whole evidence gets no others.
+const OF_RECORDS: [CheckKind; 9] = [
+    CheckKind::Consensus,
+    CheckKind::Replicas,
+    CheckKind::RestoredState,
+    CheckKind::Members,
+    CheckKind::Leaders,
+    CheckKind::Outage,
+    CheckKind::ReplicaProgress,
+    CheckKind::StableLeader,
+    CheckKind::Groups,
+];
+
+/// What an unfinished run gets beside those.
+const UNFINISHED: &[(CheckKind, Check)] = &[
+    (CheckKind::Answers, breach),
+    (CheckKind::Processes, unfinished::exits),
+    (CheckKind::Recovery, unfinished::unmade_checks),
+    (CheckKind::Exercised, unfinished::missing_work),
+];
+
 /// The checks of a cluster that has only crashed.
 const AT_START: &[(CheckKind, Check)] = &[
     (CheckKind::Logs, |run| {
-        run.circumstances
-            .logged_errors
-            .first()
-            .and(logged_errors::check(run))
+        run.evidence.logs.errors.first().and(logged_errors::check(run))
     }),
     (CheckKind::Processes, |run| {
-        let crash = run.circumstances.crashes.first()?;
+        let crash = run.evidence.exits.crashes.first()?;
         Some(CheckOutcome::Invalid(format!(
             "{} crashed at the start, although other runs have started: {}",
             crash.node,
@@ -121,7 +141,6 @@ const AT_START: &[(CheckKind, Check)] = &[
 #[derive(Clone, Copy)]
 pub(super) struct Case<'a> {
     pub(super) evidence: &'a Evidence,
-    pub(super) circumstances: &'a Circumstances,
     pub(super) history: &'a History,
     /// The results of the history's checkers.
     pub(super) of_history: &'a [Analysis],
@@ -174,20 +193,33 @@ pub(super) fn decide(run: &Case<'_>) -> (Summary, Vec<Doubt>) {
     if load.sets_own_rate {
         results.rate.asked = results.rate.invoked;
     }
-    let checks = if run.evidence.has_only_crashed {
-        AT_START
-    } else {
-        CHECKS
+    let (checks, is_partial) = match run.evidence.extent {
+        Extent::Whole => (CHECKS, false),
+        Extent::CrashAtStart => (AT_START, false),
+        Extent::Unfinished => (UNFINISHED, true),
+        Extent::Results => (&[][..], true),
     };
     for (kind, check) in checks {
         check(run).into_iter().for_each(|it| results.add(*kind, it));
     }
+    for (kind, check) in CHECKS
+        .iter()
+        .filter(|it| is_partial && OF_RECORDS.contains(&it.0))
+    {
+        check(run)
+            .into_iter()
+            .for_each(|it| results.add(*kind, unfinished::or_gap(it)));
+    }
+    let stored = &run.evidence.results;
+    results.not_exercised.extend_from_slice(&stored.not_exercised);
+    results.weaknesses.extend_from_slice(&stored.weaknesses);
     let summary = Summary {
         snapshots_installed: run.evidence.nodes.snapshots_installed,
         ..run.evidence.run.clone().into()
     };
     let doubts = doubts::all(run);
-    let mut summary = verdict::weigh(verdict::decide(summary, run.history, results), &doubts);
+    let summary = verdict::weigh(verdict::decide(summary, run.history, results), &doubts);
+    let mut summary = verdict::weigh(stored_results::added(summary, &stored.checks), &[]);
     let facts = facts(run, &summary);
     summary.facts.extend(facts);
     (summary, doubts)
@@ -222,7 +254,7 @@ fn facts(run: &Case<'_>, summary: &Summary) -> Vec<(String, String)> {
         .chain(lateness.flatten())
         .chain(expiry);
     let standstill = nodes.standstills.iter().map(|it| it.end - it.start).max();
-    let in_doubt = recovery.final_reads().and_then(|it| match it.work {
+    let in_doubt = at_final_reads(recovery).and_then(|it| match it.work {
         Work::InDoubt(why) => Some(why),
         Work::Done(_) => None,
     });
@@ -244,6 +276,10 @@ fn facts(run: &Case<'_>, summary: &Summary) -> Vec<(String, String)> {
         .chain(run.measured.figures.iter().flat_map(Figures::facts))
         .chain(remarks::facts(&Vec::from_iter(remarks), summary.verdict))
         .collect()
+}
+
+fn breach(run: &Case<'_>) -> Option<CheckOutcome> {
+    remarks::breach(&run.evidence.nodes.remarks).map(CheckOutcome::Undecided)
 }
 
 fn large_values(&Case { evidence, .. }: &Case<'_>) -> Option<CheckOutcome> {

@@ -1,9 +1,8 @@
 //! Excuses a system that padded values have filled. To refuse writes at its quota is right, and no failure to recover.
 
 use partita_history::{History, printable};
-
-use crate::judge::expected::Expected;
-use crate::verdict::Doubt;
+use partita_stored_run::evidence::Doubt;
+use partita_stored_run::evidence::expected::Expected;
 
 /// How etcd, the kernel, ZooKeeper, Redis, NATS and MariaDB say it, in lower case.
 const FULL: &[&str] = &[

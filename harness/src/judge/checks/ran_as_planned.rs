@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use partita_checker::sql;
 use partita_generator::faults::PlannedFault;
-use partita_history::{FaultOutcome, FaultPhase};
+use partita_history::{FaultOutcome, FaultPhase, History};
+use partita_stored_run::evidence::expected::{Counted, Work};
+use partita_stored_run::{CheckOutcome, EndReason};
 
 use super::Case;
-use crate::verdict::{CheckOutcome, EndReason};
 
 pub(super) fn check(
     &Case {
@@ -19,7 +21,7 @@ pub(super) fn check(
         // This comes first, because it may be why anything else is missing.
         missing.push("the run was interrupted before its time limit".into());
     }
-    missing.extend(evidence.expected.work.shortfalls(history));
+    missing.extend(shortfalls(&evidence.expected.work, history));
     let events = history.faults.iter().map(|event| &event.value);
     let begun: BTreeSet<u64> = events.clone().map(|value| value.id).collect();
     let effective: BTreeSet<u64> = events
@@ -67,4 +69,25 @@ pub(super) fn check(
     }
     missing.extend(expected.no_time.clone());
     Some(CheckOutcome::Missing(missing))
+}
+
+/// A clause for each kind of operation of which too few succeeded.
+pub(crate) fn shortfalls(work: &Work, history: &History) -> Vec<String> {
+    let least = work.least;
+    match &work.counted {
+        Counted::Nothing => Vec::new(),
+        Counted::SqlTestCases => {
+            let judged = sql::TestCases::of(history).ok().map(|it| it.tally.judged());
+            Vec::from_iter(judged.filter(|&judged| judged < least).map(|judged| {
+                format!(
+                    "the number of test cases that were judged is {judged} (the least for a pass is {least})"
+                )
+            }))
+        }
+        Counted::CallsOnMap => partita_workloads::shortfalls_on_map(history, least),
+        Counted::Functions { names, load_ns } => {
+            let names = Vec::from_iter(names.iter().map(String::as_str));
+            partita_workloads::too_few_in_load(&names, history, least, *load_ns)
+        }
+    }
 }

@@ -1,13 +1,13 @@
 //! Checks that the cluster serves again once all faults are healed.
 
 use partita_history::{FaultPhase, Outcome};
+use partita_stored_run::CheckOutcome::{self, Invalid, Undecided};
+use partita_stored_run::evidence::Evidence;
+use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
+use partita_stored_run::{CheckKind, EndReason, Held};
 
 use super::{Case, unparsed_read_responses, unreadable_keys};
-use crate::judge::cluster::recovery_failure::RecoveryFailure;
-use crate::judge::evidence::Evidence;
 use crate::judge::{broken_clients, remarks};
-use crate::verdict::CheckOutcome::{self, Invalid, Undecided};
-use crate::verdict::{CheckKind, EndReason, Held};
 
 /// How many failures are told in full.
 const TOLD_MAX: usize = 3;

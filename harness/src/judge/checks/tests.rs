@@ -3,10 +3,10 @@
 use partita_checker::Verdict;
 use partita_generator::faults::PlannedFault;
 use partita_history::{Call, Event, FaultEvent, FaultOutcome};
+use partita_stored_run::evidence::FailedReads;
+use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
 
 use super::*;
-use crate::judge::cluster::recovery_failure::RecoveryFailure;
-use crate::judge::failed_final_reads::FailedReads;
 use crate::plan::Plan;
 use crate::plan::tests::plan;
 
@@ -19,7 +19,6 @@ fn rich_history() -> History {
 #[derive(Default)]
 struct Seen {
     evidence: Evidence,
-    circumstances: Circumstances,
     measured: Measured,
 }
 
@@ -68,7 +67,6 @@ fn verdict(plan: &Plan, history: &History, seen: &Seen, check: Verdict) -> (Verd
     evidence.run.nodes.clone_from(&plan.nodes);
     let (summary, _) = decide(&Case {
         evidence: &stored(&evidence),
-        circumstances: &seen.circumstances,
         history,
         of_history: &[analysis],
         measured: &seen.measured,
@@ -319,7 +317,7 @@ fn an_unpromised_kill_excuses_only_a_later_exit() {
     for (time, expected) in [(4, Verdict::Unknown), (6, Verdict::Invalid)] {
         let mut seen = with_exits(&[(1, "exit status: 1")], 5, &rich_history());
         let node = "n1".into();
-        seen.circumstances.unpromised_kill = Some(crate::judge::circumstances::UnpromisedKill { node, time });
+        seen.evidence.unpromised_kill = Some(partita_stored_run::evidence::UnpromisedKill { node, time });
         let (judged, why) = verdict(&plan, &rich_history(), &seen, Verdict::Valid);
         assert_eq!(judged, expected, "{why}");
     }
@@ -358,7 +356,8 @@ fn a_fault_of_disks_tests_nothing_if_no_node_keeps_a_file() {
 
 #[test]
 fn a_loss_is_no_violation_if_the_run_ended_before_its_final_reads() {
-    use crate::judge::evidence::Recovery;
+    use partita_stored_run::evidence::Recovery;
+
     use crate::judge::history::{self, Allowances, Checkers};
     let read = Call::new(2, 20..30, "read", ()).returned(partita_history::Value::List(Vec::new()));
     let lost = History::from_calls([Call::new(1, 0..10, "add", 7), read]).unwrap();
@@ -377,7 +376,7 @@ fn a_loss_is_no_violation_if_the_run_ended_before_its_final_reads() {
             recovery,
             ..Evidence::default()
         };
-        let allowances = Allowances::new(&evidence, &Circumstances::default());
+        let allowances = Allowances::new(&evidence);
         let checked = history::check(Path::new("none"), &lost, &checkers, &allowances, |_, _| Ok(()));
         assert_eq!(checked.unwrap().1.first.unwrap().verdict, expected);
     }

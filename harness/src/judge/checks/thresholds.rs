@@ -1,12 +1,12 @@
 //! Checks the [figures](crate::judge::gossip_stats) of a run against the thresholds in its plan.
 
 use partita_history::object;
+use partita_stored_run::CheckOutcome::{self, Invalid, Undecided};
+use partita_stored_run::{EndReason, Held};
 
 use super::Case;
 use crate::judge::actual_message_latency::LATENESS_MAX;
 use crate::judge::gossip_stats::{Figures, StableLatency};
-use crate::verdict::CheckOutcome::{self, Invalid, Undecided};
-use crate::verdict::{EndReason, Held};
 
 pub(super) fn availability(run: &Case<'_>) -> Option<CheckOutcome> {
     let least = run.evidence.expected.thresholds.availability?;

@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 
 use partita_history::{FaultOutcome, FaultPhase, clock, printable};
+use partita_stored_run::CheckOutcome;
+use partita_stored_run::evidence::expected::Probe;
 
 use super::Case;
-use crate::judge::expected::Probe;
-use crate::verdict::CheckOutcome;
 
 pub(super) fn check(
     &Case {

@@ -1,9 +1,9 @@
 //! Checks that each pointer of a definition has fitted some response. One that never did must not turn its check off in silence.
 
+use partita_stored_run::CheckOutcome;
 use partita_targets::Remark;
 
 use super::Case;
-use crate::verdict::CheckOutcome;
 
 pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
     let unfit = run

@@ -7,9 +7,9 @@
 use std::collections::BTreeSet;
 
 use partita_history::{Cause, History, Operation, Outcome, Value, counted};
+use partita_stored_run::{CheckKind, CheckOutcome};
 
 use super::Case;
-use crate::verdict::{CheckKind, CheckOutcome};
 
 pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
     if run

@@ -1,8 +1,9 @@
 //! Checks that faults of disks had something to hit. A store that keeps its files elsewhere loses nothing in a power cut, whatever
 //! it forgets to sync.
 
+use partita_stored_run::CheckOutcome;
+
 use super::Case;
-use crate::verdict::CheckOutcome;
 
 pub(super) fn check(&Case { evidence, .. }: &Case<'_>) -> Option<CheckOutcome> {
     let faults = evidence.expected.faults.of_disks.iter();

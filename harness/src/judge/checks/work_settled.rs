@@ -1,18 +1,20 @@
 //! Checks that the work which was in flight after the recovery got done without help.
 
 use partita_checker::Verdict;
+use partita_stored_run::evidence::Settling;
+use partita_stored_run::{CheckOutcome, Held};
 
 use super::Case;
 use crate::judge::late_work::Work;
-use crate::judge::work_in_flight::{RAISE_LIMIT, Settling, seconds};
-use crate::verdict::{CheckOutcome, Held};
+use crate::judge::work_in_flight;
+use crate::judge::work_in_flight::{RAISE_LIMIT, seconds};
 
 pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
     let settling = run.evidence.recovery.settling.as_ref()?;
     // Otherwise the restart may have dropped the work instead of freeing it.
     let was_done = run.of_history.iter().all(|check| check.verdict == Verdict::Valid);
     let held = |claim: String| Held::new(claim, "as shown by", 1, "response to `settle`").into();
-    Some(match (settling, settling.work()) {
+    Some(match (settling, work_in_flight::work(settling)) {
         (Settling::InTime(_), _) => held("no work was in flight at the final reads".into()),
         (Settling::Late(took), _) => held(format!("the work was done, late by {}", seconds(*took))),
         (

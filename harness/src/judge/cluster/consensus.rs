@@ -6,12 +6,11 @@ use partita_consensus::samples::{self, Fall, Seen};
 use partita_history::{History, clock, printable};
 use partita_stored_run::groups::{if_named, likewise, preface};
 use partita_stored_run::node_record::{Event, NodeRecord};
+use partita_stored_run::{BrokenInvariant, CheckOutcome, Held, Site};
 
 use super::forgotten_term;
-use crate::judge::circumstances::BrokenInvariant;
 use crate::judge::rewinds::eras;
 use crate::judge::trace_file::Trace;
-use crate::verdict::{CheckOutcome, Held, Site};
 
 /// So many characters of a line are quoted.
 const QUOTE_WIDTH: usize = 200;

@@ -3,10 +3,9 @@
 use std::ops::RangeInclusive;
 
 use partita_history::{FaultOutcome, History, clock, counted, printable};
+use partita_stored_run::evidence::recovery_failure::last_losses;
 use partita_stored_run::node_record::{Entry, Event, NodeRecord};
-
-use super::recovery_failure::last_losses;
-use crate::verdict::{CheckOutcome, Held};
+use partita_stored_run::{CheckOutcome, Held};
 
 pub(super) fn check(record: &NodeRecord, history: &History) -> Option<CheckOutcome> {
     if !record.header.sees_exits? {

@@ -1,14 +1,11 @@
-//! Makes one result of those that a check has for each Raft group, and finds the groups that a run has not reached.
+//! Makes one result of those that a check has for each Raft group.
 
 use std::cmp::Reverse;
 
 use partita_history::counted;
+use partita_stored_run::CheckOutcome::{self, Held, Invalid, Missing, Skipped, Undecided, Unknown, Weak};
+use partita_stored_run::Site;
 use partita_stored_run::groups::{if_named, likewise, named, preface};
-use partita_stored_run::node_record::{Event, NodeRecord};
-
-use crate::judge::circumstances::ReachedGroups;
-use crate::verdict::CheckOutcome::{self, Held, Invalid, Missing, Skipped, Undecided, Unknown, Weak};
-use crate::verdict::Site;
 
 /// What a check makes of a record. It has no outcome if it does not apply.
 pub(super) type Found = (Option<CheckOutcome>, Option<Site>);
@@ -96,59 +93,17 @@ pub(super) fn joined(mut all: Vec<(String, Found)>) -> Found {
     (Some(outcome), site)
 }
 
-impl ReachedGroups {
-    pub(super) fn note(&mut self, part: &NodeRecord) {
-        let statuses = part.entries.iter().filter_map(|it| match &it.event {
-            Event::Status(status) => Some((status.applied, status.term)),
-            _ => None,
-        });
-        // A follower may lag behind the entries of the start.
-        let first = statuses
-            .clone()
-            .take(part.header.nodes.len())
-            .max()
-            .unwrap_or_default();
-        let last = statuses.max().unwrap_or_default();
-        self.all.extend(if_named(&part.header.group));
-        if last.0 - first.0 > last.1.saturating_sub(first.1) {
-            self.written.extend(if_named(&part.header.group));
-        }
-    }
-
-    pub(crate) fn is_empty(&self) -> bool {
-        self.all.is_empty()
-    }
-
-    pub(crate) fn add(&mut self, other: ReachedGroups) {
-        self.all.extend(other.all);
-        self.written.extend(other.written);
-        self.drawn.extend(other.drawn);
-    }
-
-    /// What a pass does not cover, as a clause.
-    pub(crate) fn gap(&self) -> Option<String> {
-        let idle = Vec::from_iter(self.all.difference(&self.written));
-        match self.written.is_empty() {
-            _ if idle.is_empty() => None,
-            true => Some("whether the writes reached every group, since no position rose; see `position` under [status]".into()),
-            false => Some(format!(
-                "{}, which got no write, by the positions in the statuses; a higher --key-count may reach more",
-                named(idle)
-            )),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use partita_stored_run::node_record::Sample;
+    use partita_stored_run::ReachedGroups;
+    use partita_stored_run::node_record::{Event, NodeRecord, Sample};
+    use partita_stored_run::{CheckKind, CheckResults};
 
     use super::*;
-    use crate::verdict::{CheckKind, CheckResults};
 
     fn held() -> Found {
         (
-            Some(crate::verdict::Held::new("all agree", "in", 3, "list").into()),
+            Some(partita_stored_run::Held::new("all agree", "in", 3, "list").into()),
             None,
         )
     }

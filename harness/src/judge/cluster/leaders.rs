@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use partita_history::printable;
 use partita_stored_run::node_record::{Event, NodeRecord};
 use partita_stored_run::timeline::{Sign, Tenure, tenures};
+use partita_stored_run::{CheckOutcome, Held, Site};
 
 use super::consensus;
-use crate::verdict::{CheckOutcome, Held, Site};
 
 /// A leader's term may change so often without casting doubt on what it is.
 const CHANGES_MAX: u32 = 5;

@@ -6,8 +6,7 @@ use std::collections::BTreeMap;
 
 use partita_history::printable;
 use partita_stored_run::node_record::{Event, NodeRecord};
-
-use crate::verdict::{CheckOutcome, Held};
+use partita_stored_run::{CheckOutcome, Held};
 
 pub(super) fn check(record: &NodeRecord) -> Option<CheckOutcome> {
     let first = record.of_each(|it| match it {

@@ -9,7 +9,6 @@ pub(crate) mod forgotten_term;
 pub(crate) mod groups;
 mod leaders;
 pub(crate) mod members;
-pub(crate) mod recovery_failure;
 pub(crate) mod replica_agreement;
 mod replica_story;
 mod replica_trail;
@@ -22,12 +21,11 @@ use std::path::Path;
 use partita_checker::Analysis;
 use partita_history::History;
 use partita_stored_run::node_record::NodeRecord;
+use partita_stored_run::{BrokenInvariant, CheckKind, CheckOutcome, ReachedGroups, Site, Traced};
 
 use self::groups::{joined, severity};
-use super::circumstances::{BrokenInvariant, ReachedGroups, Traced};
 use super::rewinds::{Rewind, eras};
 use super::trace_file::Trace;
-use crate::verdict::{CheckKind, CheckOutcome, Site};
 
 /// A check has no result if it does not apply.
 #[derive(Debug, Default)]

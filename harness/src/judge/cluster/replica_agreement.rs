@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use partita_history::{counted, printable};
+use partita_stored_run::{CheckOutcome, Held};
 use partita_targets::{Checksum, Replica, ReplicaItem};
 
 use super::replica_trail::{Divergence, ReplicaTrail, Variant};
-use crate::verdict::{CheckOutcome, Held};
 
 /// So many characters of a checksum are shown.
 const SUM_MAX: usize = 64;

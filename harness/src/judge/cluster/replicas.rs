@@ -1,13 +1,13 @@
 //! Joins all that the record shows of whether the replicas agree: during the load, and in the end.
 
 use partita_history::{History, counted};
+use partita_stored_run::CheckOutcome::{self, Held, Invalid, Undecided, Unknown};
+use partita_stored_run::Site;
 use partita_stored_run::node_record::{Entry, Event, NodeRecord};
 
 use super::replica_agreement::{self, ChecksumChanges, Look};
 use super::replica_story;
 use super::replica_trail::{Divergence, ReplicaTrail};
-use crate::verdict::CheckOutcome::{self, Held, Invalid, Undecided, Unknown};
-use crate::verdict::Site;
 
 /// Also returns which of them differ, and since when, if they do.
 pub(super) fn check(record: &NodeRecord, history: &History) -> (Option<CheckOutcome>, Option<Site>) {

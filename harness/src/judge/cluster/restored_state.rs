@@ -4,9 +4,10 @@
 use std::collections::BTreeMap;
 
 use partita_history::{FaultOutcome, FaultPhase, History, Operation, Outcome, Value, clock, printable};
+use partita_stored_run::history_queries::written;
+use partita_stored_run::{CheckOutcome, Held, Site};
 
-use crate::judge::rewinds::{FAULTS, Rewind, written};
-use crate::verdict::{CheckOutcome, Held, Site};
+use crate::judge::rewinds::{FAULTS, Rewind};
 
 fn ended(operation: &Operation<'_>) -> u64 {
     operation.completed.map_or(u64::MAX, |it| it.time)

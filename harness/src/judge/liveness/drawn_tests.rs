@@ -1,12 +1,13 @@
 //! Correct and broken clusters, drawn as records, under workloads of all habits. Times are in milliseconds.
 
 use partita_history::{EventType, OpEvent, Value};
+use partita_stored_run::CheckKind;
+use partita_stored_run::evidence::Impairment;
 use partita_stored_run::node_record::{Entry, Event, ProbeOutcome, Sample};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::*;
-use crate::verdict::CheckKind;
 
 const MS: u64 = 1_000_000;
 const LIMIT: u64 = 3_000;

@@ -3,11 +3,13 @@
 use std::ops::Range;
 
 use partita_history::clock;
-use partita_stored_run::{DEPOSITIONS, LONG_OUTAGE, OUTAGE, STANDSTILL};
+use partita_stored_run::CheckOutcome::{self, Invalid, Skipped, Weak};
+use partita_stored_run::{CheckKind, DEPOSITIONS, Held, LONG_OUTAGE, OUTAGE, STANDSTILL, Site};
 
-use super::{DEPOSITIONS_MAX, Depositions, Liveness, Outage, Standstill, USUAL_LIMIT, outages};
-use crate::verdict::CheckOutcome::{self, Invalid, Skipped, Weak};
-use crate::verdict::{CheckKind, Held, Site};
+use partita_stored_run::evidence::USUAL_LIMIT;
+
+use super::words::Words;
+use super::{DEPOSITIONS_MAX, Depositions, Liveness, Outage, Standstill, outages};
 
 const PROMISE: &str = "pass `--max-outage 3s`, or write `max_outage = \"3s\"` under [run] in a definition";
 const PROMISE_OF_LEADER: &str =
@@ -27,7 +29,7 @@ impl Liveness {
 
     /// What some keys have gone without for longer than the limit.
     fn told_of_keys(&self) -> Option<String> {
-        self.conditions.key_outages(&self.key_outages)
+        Words(&self.conditions).key_outages(&self.key_outages)
     }
 
     fn standstill_beyond(&self, limit: u64) -> Option<&Standstill> {
@@ -106,7 +108,10 @@ impl Liveness {
     fn check_outages(&self, limit: u64) -> CheckOutcome {
         let (conditions, most) = (&self.conditions, clock(limit, 1));
         if let Some(outage) = self.outage_beyond(limit) {
-            return Invalid(format!("{}. The promise is {most}", conditions.outage(outage)));
+            return Invalid(format!(
+                "{}. The promise is {most}",
+                Words(conditions).outage(outage)
+            ));
         }
         let of_keys = self.told_of_keys();
         if let Some(told) = of_keys.as_ref().filter(|_| conditions.max_outage_per_key) {
@@ -124,7 +129,7 @@ impl Liveness {
         let of_workload = of_workload.map(|it| {
             format!(
                 "probes were served, but in the workload, {}",
-                conditions.outage(it)
+                Words(conditions).outage(it)
             )
         });
         match self.longest_outage().filter(|it| it.length > limit) {
@@ -156,7 +161,7 @@ impl Liveness {
 
     fn check_replicas(&self, limit: u64) -> CheckOutcome {
         match self.standstill_beyond(limit) {
-            Some(it) => Invalid(format!("{}. The promise is {}", self.conditions.standstill(it), clock(limit, 1))),
+            Some(it) => Invalid(format!("{}. The promise is {}", Words(&self.conditions).standstill(it), clock(limit, 1))),
             None if self.positions == 0 => Skipped("whether healthy replicas advance, since no status had a position while a majority was healthy".into()),
             None => Held::new("no healthy replica stood still for too long", "in", self.positions, "sample").into(),
         }
@@ -164,7 +169,7 @@ impl Liveness {
 
     fn check_leaders(&self) -> CheckOutcome {
         match self.many_depositions() {
-            Some(it) => Invalid(format!("{}. Raft keeps this promise only with pre-vote", self.conditions.depositions(it))),
+            Some(it) => Invalid(format!("{}. Raft keeps this promise only with pre-vote", Words(&self.conditions).depositions(it))),
             None if self.leader_statuses == 0 => Skipped(
                 "whether the leader is stable, since none was seen while a majority was healthy".into(),
             ),
@@ -182,21 +187,21 @@ impl Liveness {
     pub(crate) fn facts(&self) -> Vec<(&'static str, String)> {
         let conditions = &self.conditions;
         let longest = match self.longest_outage() {
-            Some(it) => conditions.outage(it),
+            Some(it) => Words(conditions).outage(it),
             None if self.writes == 0 => {
                 "not measured, since no write was sent while the machine and a majority were healthy".into()
             }
             None => format!(
                 "none of {} or more while a majority was healthy{}",
                 clock(outages::SHORTEST, 1),
-                conditions.starvation(&(0..conditions.until))
+                Words(conditions).starvation(&(0..conditions.until))
             ),
         };
         let limit = conditions.max_outage.is_none().then_some(USUAL_LIMIT);
         let advise = |finding: String, promise| format!("{finding}. To make that a violation, {promise}");
         let outage = limit
             .and_then(|it| self.outage_beyond(it))
-            .map(|it| advise(conditions.outage(it), PROMISE));
+            .map(|it| advise(Words(conditions).outage(it), PROMISE));
         let of_keys = limit.and(self.told_of_keys());
         let outage = outage.or(of_keys.map(|it| {
             advise(
@@ -210,9 +215,9 @@ impl Liveness {
         }));
         let standstill = limit
             .and_then(|it| self.standstill_beyond(it))
-            .map(|it| advise(conditions.standstill(it), PROMISE));
+            .map(|it| advise(Words(conditions).standstill(it), PROMISE));
         let depositions = self.many_depositions().filter(|_| !conditions.stable_leader);
-        let depositions = depositions.map(|it| advise(conditions.depositions(it), PROMISE_OF_LEADER));
+        let depositions = depositions.map(|it| advise(Words(conditions).depositions(it), PROMISE_OF_LEADER));
         let facts = [
             (OUTAGE, Some(longest)),
             (LONG_OUTAGE, outage),

@@ -5,9 +5,10 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use partita_stored_run::evidence::{Conditions, Impairment};
 use partita_stored_run::node_record::NodeRecord;
 
-use super::{Conditions, Impairment, SECOND};
+use super::SECOND;
 
 /// Timers expire while a machine is starved for so long, and what follows is like the recovery from a fault of all nodes.
 const LONG_STARVATION: u64 = SECOND;

@@ -15,87 +15,21 @@ mod words;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::ops::Range;
-use std::path::Path;
 
 use partita_history::History;
-use partita_stored_run::RunFile;
+use partita_stored_run::LongestOutages;
+use partita_stored_run::evidence::Conditions;
 use partita_stored_run::node_record::NodeRecord;
-use serde::{Deserialize, Serialize};
 
 use self::majorities::{Period, Quorums};
 use self::outages::{Outage, Requests, Subject};
 use self::statuses::{Depositions, Standstill, Statuses};
-use crate::os::files;
 
 const SECOND: u64 = 1_000_000_000;
 /// A fault or a starved machine may show its effect this much later.
 const AFTERMATH: u64 = SECOND;
-/// Without a promise, a run points out what this one would not allow. It leaves time for an election that has to be repeated.
-const USUAL_LIMIT: u64 = 3 * SECOND;
 /// A lost heartbeat can depose any leader, and its successor may meet a late candidate.
 const DEPOSITIONS_MAX: u64 = 2;
-
-/// All that the check needs beside the history and the record of the nodes.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Conditions {
-    pub(crate) nodes: Vec<String>,
-    /// For each worker, the node at which its processes begin.
-    pub(crate) homes: Vec<usize>,
-    pub(crate) operation_timeout: u64,
-    /// The end of the load.
-    pub(crate) until: u64,
-    pub(crate) impairments: Vec<Impairment>,
-    /// When the machine held up the nodes or the clients, in order and without overlaps.
-    pub(crate) starved: Vec<Range<u64>>,
-    pub(crate) max_outage: Option<u64>,
-    /// Whether that promise also holds for the reads of each key, and for its writes.
-    pub(crate) max_outage_per_key: bool,
-    pub(crate) stable_leader: bool,
-}
-
-/// A time in which some nodes or links can't be counted on.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Impairment {
-    /// The name of the fault; none if a node was down for another reason.
-    pub(crate) fault: Option<String>,
-    /// Completes "n1 was", unless it is empty.
-    pub(crate) nodes_were: String,
-    pub(crate) during: Range<u64>,
-    pub(crate) nodes: Vec<usize>,
-    pub(crate) links: Vec<(usize, usize)>,
-    /// Whether the nodes certainly were no members, so that a majority is smaller.
-    pub(crate) are_removed: bool,
-}
-
-/// What a run stores of the check.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Stored {
-    format: u32,
-    pub(super) conditions: Conditions,
-    longest_outage: Option<Range<u64>>,
-    /// The longest outage that began under each fault or just after it, and under no fault of another name.
-    pub(crate) by_fault: BTreeMap<String, u64>,
-}
-
-impl Stored {
-    /// The share of the load in which the machine held up the nodes or the clients.
-    pub(crate) fn starved_share(&self) -> f64 {
-        let Conditions { starved, until, .. } = &self.conditions;
-        let ns = starved
-            .iter()
-            .map(|it| it.end.min(*until).saturating_sub(it.start));
-        ns.sum::<u64>() as f64 / (*until).max(1) as f64
-    }
-
-    /// None for a run of an earlier release, and for a system without majorities.
-    pub(crate) fn read(run: &Path) -> anyhow::Result<Option<Stored>> {
-        let file = RunFile::Liveness.of(run);
-        file.exists().then(|| files::read_json(&file)).transpose()
-    }
-}
 
 /// What was measured.
 #[derive(Debug, Default)]
@@ -114,26 +48,6 @@ pub(crate) struct Liveness {
     positions: u64,
     /// Whether any probe has succeeded.
     has_probes: bool,
-}
-
-impl Conditions {
-    fn limit(&self) -> u64 {
-        self.max_outage.unwrap_or(USUAL_LIMIT)
-    }
-
-    /// The length of a time, without what the machine took of it.
-    fn unstarved(&self, time: &Range<u64>) -> u64 {
-        let first = self.starved.partition_point(|it| it.end <= time.start);
-        let within = self.starved[first..].iter().take_while(|it| it.start < time.end);
-        let lost = within.map(|it| it.end.min(time.end).saturating_sub(it.start.max(time.start)));
-        time.end.saturating_sub(time.start).saturating_sub(lost.sum())
-    }
-
-    fn impairments_during(&self, time: &Range<u64>) -> impl Iterator<Item = &Impairment> {
-        self.impairments
-            .iter()
-            .filter(|it| it.during.start < time.end && time.start < it.during.end)
-    }
 }
 
 /// Those of the items, which are in the order of their times, that lie in a time.
@@ -226,7 +140,7 @@ impl Liveness {
             .max_by_key(|it| (it.length, it.period.nodes.len()))
     }
 
-    pub(crate) fn stored(&self) -> Stored {
+    pub(crate) fn longest_outages(&self) -> LongestOutages {
         let mut by_fault = BTreeMap::<String, u64>::new();
         for outage in &self.outages {
             let began = outage.period.during.start;
@@ -240,9 +154,7 @@ impl Liveness {
                 *longest = outage.length.max(*longest);
             }
         }
-        Stored {
-            format: partita_stored_run::FORMAT,
-            conditions: self.conditions.clone(),
+        LongestOutages {
             longest_outage: (self.longest_outage().into_iter())
                 .chain(self.key_outages.first().map(|it| &it.1))
                 .max_by_key(|it| it.length)

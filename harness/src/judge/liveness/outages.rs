@@ -9,10 +9,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use partita_history::{History, Operation, Outcome, Value, object};
+use partita_stored_run::evidence::Conditions;
 use partita_stored_run::measures::is_answer;
 use partita_stored_run::node_record::{Entry, Event, NodeRecord, ProbeOutcome};
 
-use super::{Conditions, Period, SECOND, Statuses, within};
+use super::{Period, SECOND, Statuses, within};
 
 /// Writes to a healthy system take this long now and then.
 pub(super) const SHORTEST: u64 = SECOND / 5;

@@ -2,10 +2,11 @@
 
 use std::ops::Range;
 
+use partita_stored_run::evidence::Conditions;
 use partita_stored_run::groups::if_named;
 use partita_stored_run::node_record::{Entry, Event, NodeRecord, ProbeOutcome};
 
-use super::{AFTERMATH, Conditions, Period, within};
+use super::{AFTERMATH, Period, within};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Status<'a> {
@@ -24,7 +25,7 @@ pub(super) struct Depositions {
     /// From the first time to the last.
     pub(super) period: Period,
     pub(super) count: u64,
-    /// As in a [`Site`](crate::verdict::Site).
+    /// As in a [`Site`](partita_stored_run::Site).
     pub(super) groups: Vec<String>,
 }
 

@@ -1,9 +1,9 @@
 use partita_history::{Event, EventType, OpEvent, Value};
-use partita_stored_run::Metric;
+use partita_stored_run::evidence::Impairment;
+use partita_stored_run::{CheckKind, CheckOutcome, Metric};
 use rand::RngExt;
 
 use super::*;
-use crate::verdict::{CheckKind, CheckOutcome};
 
 const MS: u64 = 1_000_000;
 const OUT: Range<u64> = 3_000..14_000;
@@ -142,7 +142,7 @@ fn an_outage_names_the_healthy_nodes_and_the_fault_and_fails_only_if_promised() 
         CheckOutcome::Invalid(format!("{told}. The promise is 3.0 s"))
     );
     assert_eq!(
-        liveness.stored().by_fault,
+        liveness.longest_outages().by_fault,
         [("stuck-fsync".to_owned(), 11_001 * MS)].into()
     );
     (liveness.conditions.max_outage, liveness.conditions.stable_leader) = (None, false);
@@ -229,7 +229,10 @@ fn an_outage_is_not_put_down_to_a_fault_that_came_later() {
         ..Case::hung_leader()
     }
     .measure();
-    assert_eq!(Vec::from_iter(liveness.stored().by_fault.keys()), ["partition"]);
+    assert_eq!(
+        Vec::from_iter(liveness.longest_outages().by_fault.keys()),
+        ["partition"]
+    );
     let told = &liveness.facts()[0].1;
     assert!(
         told.contains(

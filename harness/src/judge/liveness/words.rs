@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use partita_history::{Value, clock, printable};
+use partita_stored_run::evidence::{Conditions, Impairment};
 use partita_stored_run::groups::{likewise, preface};
 
-use super::{AFTERMATH, Conditions, Depositions, Impairment, Outage, SECOND, Standstill, Subject};
+use super::{AFTERMATH, Depositions, Outage, SECOND, Standstill, Subject};
 
 /// More faults than these are only counted.
 const FAULTS_MAX: usize = 3;
@@ -22,12 +23,16 @@ fn listed(mut items: Vec<String>) -> String {
     }
 }
 
-impl Conditions {
+/// Tells findings in the names of a run's nodes and faults.
+#[derive(Clone, Copy)]
+pub(super) struct Words<'a>(pub(super) &'a Conditions);
+
+impl Words<'_> {
     fn names<'a>(&self, nodes: impl IntoIterator<Item = &'a usize>) -> String {
         listed(
             nodes
                 .into_iter()
-                .filter_map(|&node| self.nodes.get(node).cloned())
+                .filter_map(|&node| self.0.nodes.get(node).cloned())
                 .collect(),
         )
     }
@@ -48,11 +53,11 @@ impl Conditions {
             return format!("{nodes} {were} down");
         };
         // A change of members, or a fault on the clients' links, counts against all nodes, whichever it was aimed at.
-        if it.links.is_empty() && it.nodes_were.is_empty() && it.nodes.len() == self.nodes.len() {
+        if it.links.is_empty() && it.nodes_were.is_empty() && it.nodes.len() == self.0.nodes.len() {
             return format!("`{fault}` may have affected any node");
         }
         let mut common =
-            (0..self.nodes.len()).filter(|&node| it.links.iter().all(|&(a, b)| a == node || b == node));
+            (0..self.0.nodes.len()).filter(|&node| it.links.iter().all(|&(a, b)| a == node || b == node));
         match (common.next(), common.next()) {
             _ if it.links.is_empty() && it.nodes_were.is_empty() => format!("`{fault}` hit {nodes}"),
             _ if it.links.is_empty() => format!("{nodes} {were} {} (`{fault}`)", it.nodes_were),
@@ -70,10 +75,12 @@ impl Conditions {
         );
         // That a node was down goes without saying if a fault has hit it.
         let is_hit = |node| {
-            self.impairments_during(&near)
+            self.0
+                .impairments_during(&near)
                 .any(|it| it.fault.is_some() && it.nodes.contains(node))
         };
         for it in self
+            .0
             .impairments_during(&near)
             .filter(|it| it.fault.is_some() || !it.nodes.iter().all(is_hit))
         {
@@ -105,7 +112,7 @@ impl Conditions {
 
     /// A further sentence, if the machine took a noticeable part of this time.
     pub(super) fn starvation(&self, time: &Range<u64>) -> String {
-        match time.end.saturating_sub(time.start) - self.unstarved(time) {
+        match time.end.saturating_sub(time.start) - self.0.unstarved(time) {
             lost if lost < SECOND / 10 => String::new(),
             lost => format!(
                 ". Not counted are {} in which the machine was starved",

@@ -3,10 +3,11 @@
 //! A suppression excuses what its violation can have caused, so each row is as short as it can be. A wrong vote loses no write by itself:
 //! it elects a leader that lacks one, and only that can cause anything. Until then, the rest of the run is judged as usual.
 
+use partita_stored_run::CheckKind;
+
 use self::Effects::{Anything, Only};
 use crate::triage::known::Suppression;
 use crate::triage::signature::{HISTORY, Signature};
-use crate::verdict::CheckKind;
 
 enum Effects {
     Only(&'static [&'static [&'static str]]),

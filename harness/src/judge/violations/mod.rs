@@ -7,15 +7,12 @@ use std::path::Path;
 
 use partita_checker::{Analysis, Anomaly, Verdict};
 use partita_history::printable;
-use partita_stored_run::{Listed, Summary};
+use partita_stored_run::evidence::{Crash, Evidence, Settling};
+use partita_stored_run::{CheckKind, Listed, Site, Summary};
 
-use super::circumstances::{Circumstances, Crash};
-use super::earlier;
-use super::evidence::Evidence;
-use super::work_in_flight::Settling;
 use crate::text::log_templates::{error_template, readable};
 use crate::triage::signature::{HISTORY, LAGGING, Signature, UNAVAILABLE};
-use crate::verdict::{CheckKind, Site, deciding};
+use crate::verdict::deciding;
 
 #[derive(Clone, Default)]
 pub(crate) struct Violation {
@@ -36,25 +33,26 @@ pub(crate) struct Violation {
     title: String,
 }
 
-/// What a run has stored beside its summary. Without those files, signatures and times are only less exact.
 struct Stored<'a> {
     summary: &'a Summary,
-    known: Circumstances,
-    evidence: Option<Evidence>,
+    evidence: &'a Evidence,
     object: &'a str,
 }
 
-/// The earliest comes first. `object` is that of the run's workload.
+/// The violations of the run in this directory. If that can't be opened, signatures and times are only less exact.
 pub(crate) fn of(run: &Path, summary: &Summary, object: &str) -> Vec<Violation> {
+    let has_any = summary.checks.iter().any(|it| it.verdict == Verdict::Invalid);
+    let stored = has_any.then(|| partita_stored_run::open(run).ok()).flatten();
+    in_order(&stored.map(|it| it.evidence).unwrap_or_default(), summary, object)
+}
+
+/// The earliest comes first. `object` is that of the run's workload.
+fn in_order(evidence: &Evidence, summary: &Summary, object: &str) -> Vec<Violation> {
     let mut failed = Vec::from_iter(summary.checks.iter().enumerate());
     failed.retain(|it| it.1.verdict == Verdict::Invalid);
-    if failed.is_empty() {
-        return Vec::new();
-    }
     let stored = Stored {
         summary,
-        known: Circumstances::read(run).unwrap_or_default(),
-        evidence: Evidence::of(run).ok().flatten(),
+        evidence,
         object,
     };
     let told = deciding(&summary.checks, &summary.target);
@@ -82,7 +80,7 @@ pub(crate) fn of(run: &Path, summary: &Summary, object: &str) -> Vec<Violation> 
 }
 
 /// The same for `verdict.json`.
-pub(crate) fn listed(run: &Path, summary: &Summary) -> Vec<Listed> {
+pub(super) fn listed(evidence: &Evidence, summary: &Summary) -> Vec<Listed> {
     let listed = |it: Violation| Listed {
         check: it.checker,
         name: it.title,
@@ -91,12 +89,12 @@ pub(crate) fn listed(run: &Path, summary: &Summary) -> Vec<Listed> {
         groups: it.site.groups,
         follows: it.follows,
     };
-    of(run, summary, "").into_iter().map(listed).collect()
+    in_order(evidence, summary, "").into_iter().map(listed).collect()
 }
 
 /// Gives each violation to the finding of the latest one that can have caused it.
 fn link(all: &mut [Violation], stored: &Stored<'_>) {
-    let has_no_data = stored.evidence.as_ref().is_some_and(|it| it.exits.has_no_data);
+    let has_no_data = stored.evidence.exits.has_no_data;
     let is_crash = |it: &Violation| it.signature.kind() == CheckKind::Processes;
     let can_cause = |cause: &Violation, effect: &Violation| {
         let kind = match cause.signature.check.as_str() {
@@ -133,7 +131,7 @@ fn link(all: &mut [Violation], stored: &Stored<'_>) {
         for it in all {
             it.is_expected = match it.signature.kind() {
                 CheckKind::Outage | CheckKind::ReplicaProgress | CheckKind::StableLeader => false,
-                CheckKind::Recovery => stored.known.lagging_survivors.is_empty(),
+                CheckKind::Recovery => stored.evidence.recovery.lagging_survivors.is_empty(),
                 _ => it.signature.is_incidental(),
             };
             it.follows = it.follows.or(crash.filter(|_| it.is_expected));
@@ -190,7 +188,8 @@ fn of_history(stored: &Stored<'_>, check: &Analysis) -> Vec<Violation> {
     // Only the clearest are explained. A wrong answer before them all must not be put down to what came in between.
     let earliest = all.iter().filter_map(|it| it.site.time).min();
     if let Some(first) = stored
-        .known
+        .summary
+        .details
         .sites
         .get(&check.checker)
         .filter(|it| it.time < earliest)
@@ -207,12 +206,12 @@ fn of_history(stored: &Stored<'_>, check: &Analysis) -> Vec<Violation> {
 
 /// What a check without anomalies has found.
 fn of_nodes(stored: &Stored<'_>, check: &Analysis) -> Vec<Violation> {
-    let (kind, known, summary) = (CheckKind::of(check), &stored.known, stored.summary);
+    let (kind, details, summary) = (CheckKind::of(check), &stored.summary.details, stored.summary);
     let what = kind.node_violation().unwrap_or(&check.checker);
     let with = |what: &str, detail: &str| {
         error_template(detail).map_or(what.into(), |it| format!("{what}: {}", printable(&it)))
     };
-    let evidence = stored.evidence.as_ref();
+    let evidence = stored.evidence;
     let at_end = |nodes: &[String]| Site::new(Some(summary.duration_ms * 1_000_000), nodes);
     let mut it = Violation {
         signature: Signature::of(check, None, stored.object),
@@ -225,7 +224,7 @@ fn of_nodes(stored: &Stored<'_>, check: &Analysis) -> Vec<Violation> {
         .into(),
         checker: check.checker.clone(),
         story: check.reason.clone(),
-        site: known
+        site: details
             .sites
             .get(&check.checker)
             .cloned()
@@ -236,14 +235,14 @@ fn of_nodes(stored: &Stored<'_>, check: &Analysis) -> Vec<Violation> {
     match kind {
         CheckKind::Processes => {
             // If a sanitizer has ended a node, its report is the violation.
-            let crashes = known.crashes.iter().filter(|it| !it.is_reported);
-            if !known.crashes.is_empty() && crashes.clone().next().is_none() {
+            let crashes = evidence.exits.crashes.iter().filter(|it| !it.is_reported);
+            if !evidence.exits.crashes.is_empty() && crashes.clone().next().is_none() {
                 return Vec::new();
             }
             let differs = |pair: &[Crash]| {
                 (&pair[0].message, &pair[0].functions) != (&pair[1].message, &pair[1].functions)
             };
-            let are_several_bugs = known.crashes.windows(2).any(differs);
+            let are_several_bugs = evidence.exits.crashes.windows(2).any(differs);
             for crash in crashes.cloned() {
                 let (name, did, title) = match crash.is_only_logged {
                     true => ("a node panicked", "logged a panic", "panic"),
@@ -269,7 +268,7 @@ fn of_nodes(stored: &Stored<'_>, check: &Analysis) -> Vec<Violation> {
             }
         }
         CheckKind::Logs => {
-            for error in known.logged_errors.iter().cloned() {
+            for error in evidence.logs.errors.iter().cloned() {
                 (it.name, it.title) = (error.name(), error.name());
                 it.site = Site::new(error.time, [&error.node]);
                 it.story = format!("{}.\n{}", error.headline(), error.quote);
@@ -278,7 +277,7 @@ fn of_nodes(stored: &Stored<'_>, check: &Analysis) -> Vec<Violation> {
             }
         }
         CheckKind::Assertions => {
-            for (message, site) in evidence.iter().flat_map(|it| &it.watched.failed_assertions) {
+            for (message, site) in &evidence.watched.failed_assertions {
                 it.signature.message = printable(message).into();
                 it.name = format!("{what}: {}", it.signature.message);
                 (it.title, it.site) = (it.name.clone(), site.clone());
@@ -286,10 +285,7 @@ fn of_nodes(stored: &Stored<'_>, check: &Analysis) -> Vec<Violation> {
             }
         }
         CheckKind::Recovery => {
-            let failures = match evidence {
-                Some(evidence) => evidence.recovery.failures.clone(),
-                None => Vec::from_iter(earlier::failed_recovery(summary)),
-            };
+            let failures = evidence.recovery.failures.clone();
             it.name = with(
                 "no recovery",
                 &failures.first().map(|it| it.name()).unwrap_or_default(),
@@ -302,18 +298,19 @@ fn of_nodes(stored: &Stored<'_>, check: &Analysis) -> Vec<Violation> {
             it.title = "no recovery".into();
             it.site = at_end(if nodes.is_empty() { &summary.nodes } else { &nodes });
             it.site.groups = groups.unwrap_or_default();
-            let is_lagging = known.is_replica_behind || !known.lagging_survivors.is_empty();
+            let is_lagging =
+                evidence.recovery.is_replica_behind() || !evidence.recovery.lagging_survivors.is_empty();
             it.signature.family = if is_lagging { LAGGING } else { UNAVAILABLE }.into();
         }
         CheckKind::Invariants => {
             let template = printable(&error_template(&check.reason).unwrap_or_default()).into();
-            match evidence.and_then(|it| it.watched.broken_invariant.clone()) {
+            match evidence.watched.broken_invariant.clone() {
                 Some((name, site)) => {
                     it.name = format!("{what}: {name}");
                     it.title.clone_from(&it.name);
                     (it.signature.family, it.former_message, it.site) = (name, template, site);
                     // If the trace shows the same step, it has the better time, and names the finding in every run.
-                    let traced = known.broken_invariants.first().and_then(|it| it.site.time);
+                    let traced = details.broken_invariants.first().and_then(|it| it.site.time);
                     if let Some(time) = traced.filter(|&time| Some(time) <= it.site.until) {
                         it.site.time = it.site.time.max(Some(time + 1));
                     }
@@ -322,18 +319,18 @@ fn of_nodes(stored: &Stored<'_>, check: &Analysis) -> Vec<Violation> {
             }
         }
         CheckKind::Consensus => {
-            for broken in known.broken_invariants.iter().cloned() {
+            for broken in details.broken_invariants.iter().cloned() {
                 it.name = format!("{what}: {}", broken.name);
                 it.title.clone_from(&it.name);
                 (it.signature.family, it.story, it.site) = (broken.name, broken.story, broken.site);
                 several.push(it.clone());
             }
         }
-        CheckKind::Replicas => it.site.time = known.replicas_differ_since,
+        CheckKind::Replicas => it.site.time = details.replicas_differ_since,
         // They are tried before the load.
         CheckKind::Values => it.site.time = Some(0),
         CheckKind::Settle => {
-            it.site = match evidence.and_then(|it| it.recovery.settling.as_ref()) {
+            it.site = match &evidence.recovery.settling {
                 Some(Settling::Restarted { restart, .. }) => at_end(&restart.nodes),
                 _ => at_end(&summary.nodes),
             }

@@ -1,22 +1,21 @@
 //! Which violations of a run are findings, and which follow one.
 
 use partita_history::{Call, History};
+use partita_stored_run::BrokenInvariant;
 
 use super::*;
-use crate::judge::circumstances::BrokenInvariant;
 use crate::triage::Case;
 use crate::triage::known::Suppression;
 
 /// The violations of a run that has had these, one a second. `stale` is explained, and `wrong` is an answer that is not.
 fn violations(names: &str, has_no_data: bool) -> Vec<Violation> {
-    let (mut known, mut evidence, mut summary) =
-        (Circumstances::default(), Evidence::default(), Summary::default());
+    let (mut evidence, mut summary) = (Evidence::default(), Summary::default());
     evidence.exits.has_no_data = has_no_data;
     for (time, name) in (1..).map(|it| it * 1_000_000_000).zip(names.split(' ')) {
         let (site, mut anomalies) = (Site::new(Some(time), ["n1"]), Vec::new());
         let checker = match name {
             "wrong" => {
-                known.sites.insert("linearizability".into(), site);
+                summary.details.sites.insert("linearizability".into(), site);
                 continue;
             }
             "stale" => {
@@ -26,7 +25,7 @@ fn violations(names: &str, has_no_data: bool) -> Vec<Violation> {
                 "linearizability"
             }
             "crash" => {
-                known.crashes.push(Crash {
+                evidence.exits.crashes.push(Crash {
                     time: Some(time),
                     message: "no luck".into(),
                     ..Crash::default()
@@ -44,7 +43,7 @@ fn violations(names: &str, has_no_data: bool) -> Vec<Violation> {
                 "invariants"
             }
             _ => {
-                known.broken_invariants.push(BrokenInvariant {
+                summary.details.broken_invariants.push(BrokenInvariant {
                     name: name.into(),
                     site,
                     ..BrokenInvariant::default()
@@ -62,10 +61,7 @@ fn violations(names: &str, has_no_data: bool) -> Vec<Violation> {
         });
     }
     summary.duration_ms = 99_000;
-    let run = tempfile::tempdir().unwrap();
-    known.write(run.path()).unwrap();
-    evidence.write(run.path()).unwrap();
-    of(run.path(), &summary, "register")
+    in_order(&evidence, &summary, "register")
 }
 
 fn findings(names: &str, has_no_data: bool) -> String {

@@ -20,11 +20,12 @@ use partita_stored_run::Summary;
 use partita_targets::maelstrom_workloads;
 
 pub(crate) use self::follow_node_logs::Logs;
+use partita_stored_run::CheckKind;
+
 use crate::os::files::{self, NODE_LOGS};
 use crate::run::directory::node_directory;
 use crate::run::finish::after_verdict::Warn;
 use crate::run::finish::message_diagram;
-use crate::verdict::CheckKind;
 
 /// The folder of all runs.
 pub(crate) const FOLDER: &str = "store";

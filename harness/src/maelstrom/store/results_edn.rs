@@ -3,12 +3,11 @@
 use partita_checker::{Analysis, Verdict};
 use partita_history::object;
 use partita_reports::Report;
-use partita_stored_run::{Outcomes, Summary};
+use partita_stored_run::{CheckKind, Outcomes, Summary};
 
 use super::edn_printer::{Edn, atom, float, list, map, string, valid};
 use super::workload_results_edn;
 use crate::judge::gossip_stats::{Figures, Messages, Traffic};
-use crate::verdict::CheckKind;
 
 pub(super) fn of(run: &Report<'_>, workload: &str) -> Edn {
     let summary = &run.summary;

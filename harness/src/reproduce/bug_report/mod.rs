@@ -78,7 +78,7 @@ pub(crate) fn write(run: &Report<'_>, into: &Path) -> Result<Written, Failure> {
         return write_about(run, &directory, found, into);
     };
     let mut shrunk = load_hidden(&small).map_err(Failure::usage)?;
-    let original: Summary = files::read_json(&RunFile::Verdict.of(found)).map_err(Failure::Usage)?;
+    let original: Summary = partita_stored_run::verdict(found).map_err(Failure::usage)?;
     for name in [on_ext4::FACT, exact_replay::FACT, exact_replay::REAL_TIME] {
         let fact = original
             .facts

@@ -7,20 +7,21 @@ use partita_checker::Verdict;
 use partita_history::History;
 use partita_stored_run::Summary;
 
-use super::{rewrite, stored};
+use super::rewrite;
 use crate::judge;
-use crate::judge::circumstances::Circumstances;
 use crate::plan::Plan;
 
 /// Whether this run has failed in that way, and waits for another to start.
 pub(crate) fn is_crash(run: &Path) -> bool {
-    Circumstances::read(run).is_ok_and(|it| it.has_crashed_at_start)
-        && stored(run).is_ok_and(|it| it.verdict == Verdict::HarnessFailure)
+    partita_stored_run::open(run).is_ok_and(|it| {
+        it.evidence.exits.has_crashed_at_start
+            && it.verdict.is_some_and(|it| it.verdict == Verdict::HarnessFailure)
+    })
 }
 
 /// Whether the clients of this run have begun.
 pub(crate) fn has_started(run: &Path) -> bool {
-    stored(run).is_ok_and(|it| it.time_zero_us.is_some())
+    partita_stored_run::verdict(run).is_ok_and(|it| it.time_zero_us.is_some())
 }
 
 /// Makes a violation of [such a crash](is_crash), since another run has started. Returns the new verdict.
@@ -28,7 +29,11 @@ pub(crate) fn has_started(run: &Path) -> bool {
 /// # Errors
 /// When the run's files can't be read or written.
 pub(crate) fn count(run: &Path, plan: &Plan) -> anyhow::Result<Summary> {
-    let summary = judge::count_crash_at_start(run, stored(run)?, plan.expected(&History::default()))?;
+    let summary = judge::count_crash_at_start(
+        run,
+        partita_stored_run::verdict(run)?,
+        plan.expected(&History::default()),
+    )?;
     rewrite(run, &summary)?;
     Ok(summary)
 }

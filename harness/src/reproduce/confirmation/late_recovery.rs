@@ -3,7 +3,8 @@
 use std::time::{Duration, Instant};
 
 use partita_checker::Verdict;
-use partita_stored_run::Summary;
+use partita_stored_run::evidence::Doubt;
+use partita_stored_run::{CheckKind, EndReason, Summary};
 
 use super::{Confirmation, failed};
 use crate::judge::violations;
@@ -14,7 +15,6 @@ use crate::run::job::Job;
 use crate::run::subprocess::{self, FinishedRun};
 use crate::text::units::counted;
 use crate::triage::Case;
-use crate::verdict::{CheckKind, Doubt, EndReason};
 
 const LATE_TRIES: usize = 3;
 /// Outside a hunt, the time for the repeats after the first.

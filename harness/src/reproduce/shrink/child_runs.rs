@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::ensure;
 use partita_checker::Verdict;
 use partita_nemesis::fault::Failpoint;
+use partita_stored_run::{CheckKind, EndReason};
 
 use super::pins::is_pinned;
 use super::plan_reductions::{changed, with_seed};
@@ -22,7 +23,6 @@ use crate::reproduce::small_run::{self, SMALL_PLAN};
 use crate::run::job::Job;
 use crate::run::subprocess::{self, FinishedRun};
 use crate::triage::signature::Signature;
-use crate::verdict::{CheckKind, EndReason};
 
 const REPEATS: &str = "repeats.json";
 /// So many other seeds tell how well a pinned plan can test a fix.

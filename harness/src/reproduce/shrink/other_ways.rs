@@ -8,6 +8,7 @@ use partita_generator::Op;
 use partita_history::Value;
 use partita_history::ordered_map::{MAINTAIN, SPACE, argument};
 use partita_nemesis::fault::{self, Failpoint};
+use partita_stored_run::CheckKind;
 
 use super::plan_reductions::changed;
 use super::search::Search;
@@ -15,7 +16,6 @@ use crate::os::files;
 use crate::plan::{Plan, Step, failpoints, is_crash};
 use crate::triage::signature::Signature;
 use crate::triage::trigger::{Need, Trigger};
-use crate::verdict::CheckKind;
 
 /// So many puts stand in for a maintenance call.
 const FILLS: [usize; 2] = [8, 32];

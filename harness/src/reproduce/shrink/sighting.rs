@@ -66,7 +66,7 @@ pub(super) struct Violations(Summary, Vec<Violation>);
 
 impl Violations {
     pub(super) fn read(run: &Path, plan: &Plan) -> anyhow::Result<Violations> {
-        let summary = files::read_json(&RunFile::Verdict.of(run))?;
+        let summary = partita_stored_run::verdict(run)?;
         let all = violations::of(run, &summary, plan.workload.object());
         Ok(Violations(summary, all))
     }

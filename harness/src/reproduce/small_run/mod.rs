@@ -38,20 +38,20 @@ pub(super) fn keep(
     let write = || {
         files::remove(folder)?;
         copy_run(run, folder)?;
-        let mut summary: Summary = files::read_json(&RunFile::Verdict.of(folder))?;
+        let mut summary: Summary = partita_stored_run::verdict(folder)?;
         let file = from_here(folder).join(RunFile::Plan.name()).display().to_string();
         summary.command = command(&["run".into(), "--plan".into(), file]);
         if plan.steps.is_some() {
             summary.facts.insert(SHRUNK_STEPS.into(), lines(plan).join("\n"));
         }
-        crate::judge::write_verdict(folder, &summary)?;
+        partita_stored_run::write_verdict(folder, &summary)?;
         let mut kept = load_hidden(folder)?;
         kept.messages = traffic::diagram(folder, &kept.summary, &kept.history).or(kept.messages);
         if let Some(diagram) = &kept.messages {
-            files::write(folder, RunFile::Messages.name(), &serde_json::to_string(diagram)?)?;
+            RunFile::Messages.write_json(folder, diagram)?;
         }
         let cause = cause_of(&kept, plan, passed)?;
-        files::write(folder, cause::FILE, &serde_json::to_string_pretty(&cause)?)?;
+        RunFile::Cause.write_pretty(folder, &cause)?;
         anyhow::Ok(partita_reports::write_loaded(&kept)?)
     };
     let report = write().inspect_err(|_| drop(files::remove(folder)))?;
@@ -113,8 +113,7 @@ fn find_test_case(run: &Path) -> Option<PathBuf> {
     let small = test_case(run.join(SMALL_PLAN))?;
     let is_kept = |folder: &PathBuf| {
         test_case(RunFile::Plan.of(folder)).as_ref() == Some(&small)
-            && files::read_json::<Summary>(&RunFile::Verdict.of(folder))
-                .is_ok_and(|it| crate::judge::earlier::is_shrunk_test_case(&it))
+            && partita_stored_run::verdict(folder).is_ok_and(|it| it.facts.contains_key(SHRUNK_STEPS))
     };
     let folders = fs::read_dir(run).ok()?.flatten().map(|it| it.path());
     // A link could lead a bug report to pack files from outside the run.

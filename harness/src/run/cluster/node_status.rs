@@ -13,6 +13,7 @@ use futures_util::future::{join_all, try_join_all};
 use partita_consensus::GROUPS_MAX;
 use partita_history::printable;
 use partita_nemesis::fault;
+use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
 use partita_stored_run::node_record::{Event, LEADER, Sample};
 use partita_stored_run::{Metric, RunFile, timeline};
 use partita_target::ByGroup;
@@ -24,7 +25,6 @@ use tokio::task::JoinHandle;
 use super::line_counter::LineCounter;
 use super::readiness::{Answer, Latest};
 use super::replica_progress::Progress;
-use crate::judge::cluster::recovery_failure::RecoveryFailure;
 use crate::run::lock;
 use crate::run::observe::recorder::Recorder;
 

@@ -9,16 +9,16 @@ use anyhow::bail;
 use partita_generator::random;
 use partita_history::{Outcome, Value, counted, object, printable};
 use partita_nemesis::Cluster;
+use partita_stored_run::evidence::Evidence;
+use partita_stored_run::{CheckOutcome, Held};
 use partita_target::padding::{BYTES_MIN, Padding};
 use partita_targets::{Client, ClientOptions, Completion, Reads, Request};
 
-use crate::judge::circumstances::Circumstances;
 use crate::plan::Plan;
 use crate::run::clients::{ClientFactory, prefixed};
 use crate::run::cluster::setup::RunContext;
 use crate::run::observe::node_diagnostics;
 use crate::text::units;
-use crate::verdict::{CheckOutcome, Held};
 
 /// The fact that says why a run was refused its padded values.
 const REFUSED: &str = "padded values refused";
@@ -49,7 +49,8 @@ impl Tried {
             Tried::Checked(outcome) => Ok(outcome),
             Tried::Refused(why) => {
                 run.facts.note(REFUSED, &why);
-                Circumstances::amend(&run.directory, |it| it.refused_values = Some(why.clone()))?;
+                let refused_values = Some(why.clone());
+                Evidence::amend(&run.directory, |it| Evidence { refused_values, ..it })?;
                 bail!("{why}. Choose a smaller size, or leave the option out")
             }
         }

@@ -1,8 +1,7 @@
 //! Follows each node's position, by its status or by its checksum, and finds the nodes that stay behind.
 
+use partita_stored_run::evidence::recovery_failure::{LAGS, LEADS_BEHIND, RecoveryFailure};
 use partita_target::ByGroup;
-
-use crate::judge::cluster::recovery_failure::{LAGS, LEADS_BEHIND, RecoveryFailure};
 
 /// The positions in each Raft group, from one source.
 #[derive(Clone, Debug)]

@@ -8,13 +8,13 @@ use anyhow::Context;
 use humantime::format_rfc3339_seconds;
 use partita_nemesis::sandbox::Sandbox;
 use partita_stored_run::RunFile;
+use partita_stored_run::evidence::Identity;
 use partita_targets::Target;
 use partita_workloads::Workload;
 use tokio::runtime::Runtime;
 
 use super::deployment::{self, Deployment};
 use super::program_fingerprints::Programs;
-use crate::judge::evidence::Identity;
 use crate::plan::Plan;
 use crate::run::clock::{RunClock, Surroundings};
 use crate::run::directory::{self, Location};

@@ -11,6 +11,8 @@ use anyhow::{Context, anyhow};
 use futures_util::future::try_join_all;
 use humantime::format_rfc3339_micros;
 use partita_nemesis::{Cluster, PortRole, disk, fault};
+use partita_stored_run::CheckOutcome;
+use partita_stored_run::evidence::Evidence;
 use partita_stored_run::secrets::Secrets;
 use partita_target::{ByGroup, SnapshotEvidence};
 use partita_targets::{ClientOptions, ClusterTarget, Node, Remark};
@@ -23,7 +25,6 @@ use super::setup::RunContext;
 use super::supervision::Restarter;
 use super::waves::{Wave, waves};
 use super::{failed_start, fresh_start, padding_trial, supervision};
-use crate::judge::circumstances::Circumstances;
 use crate::run::clients::operation_dispatch::Operations;
 use crate::run::clients::restarts::Restarts;
 use crate::run::clients::{ClientFactory, Clients};
@@ -32,7 +33,6 @@ use crate::run::observe::seen::TimeZero;
 use crate::run::observe::{assertions, node_diagnostics};
 use crate::run::watchers::online_checker::Tap;
 use crate::run::watchers::trace;
-use crate::verdict::CheckOutcome;
 
 /// How long a node may take to report its status.
 const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
@@ -432,7 +432,8 @@ impl LiveCluster {
             .note_cost(&run.facts, "time to first operation", since_command);
         if !factory.prefix.is_empty() && !plan.is_sql() {
             run.facts.note("names of keys begin with", &factory.prefix);
-            Circumstances::amend(&run.directory, |it| it.key_prefix.clone_from(&factory.prefix))?;
+            let key_prefix = factory.prefix.clone();
+            Evidence::amend(&run.directory, |it| Evidence { key_prefix, ..it })?;
         }
         let clients = Arc::new(Clients {
             factory,

@@ -7,8 +7,6 @@ use std::path::Path;
 use partita_stored_run::Summary;
 use partita_stored_run::log_times::{FILE, Length};
 
-use crate::judge::circumstances::Circumstances;
-
 /// A shorter log stays whole.
 const LONG: u64 = 16 << 20;
 /// The size of each part that is kept.
@@ -59,12 +57,12 @@ fn first_violation(run: &Path, summary: &Summary) -> anyhow::Result<Option<u64>>
     let anomalies = summary.checks.iter().flat_map(|it| &it.anomalies);
     let culprits =
         anomalies.filter_map(|anomaly| anomaly.involved.iter().find(|it| it.operation == anomaly.culprit));
-    let others = Circumstances::read(run)?;
+    let seen = partita_stored_run::open(run)?.evidence;
     Ok(culprits
         .map(|it| it.invoked_ns)
-        .chain(others.replicas_differ_since)
-        .chain(others.logged_errors.iter().filter_map(|it| it.time))
-        .chain(others.crashes.iter().filter_map(|it| it.time))
+        .chain(summary.details.replicas_differ_since)
+        .chain(seen.logs.errors.iter().filter_map(|it| it.time))
+        .chain(seen.exits.crashes.iter().filter_map(|it| it.time))
         .min())
 }
 
@@ -102,15 +100,14 @@ mod tests {
         fs::write(&log, format!("early\n{noise}near\n{noise}the end\n")).unwrap();
         let sample = |at_us, bytes| serde_json::to_string(&Length { at_us, bytes }).unwrap() + "\n";
         fs::write(log.with_file_name(FILE), sample(0, 0) + &sample(6, 8 << 20)).unwrap();
-        Circumstances {
-            replicas_differ_since: Some(5_000),
-            ..Default::default()
-        }
-        .write(run)
-        .unwrap();
+        fs::write(run.join("plan.toml"), "").unwrap();
         let summary = Summary {
             nodes: vec!["n1".into()],
             time_zero_us: Some(0),
+            details: partita_stored_run::Details {
+                replicas_differ_since: Some(5_000),
+                ..Default::default()
+            },
             ..Summary::default()
         };
         assert!(

@@ -13,28 +13,20 @@ use partita_stored_run::secrets::Secrets;
 use partita_stored_run::{Run, RunFile, Summary};
 
 use super::{message_diagram, used_files};
-use crate::judge;
-use crate::os::files;
 use crate::run::cluster::setup::RunContext;
 use crate::run::directory;
 use crate::run::directory::free_preallocated_space;
 use crate::run::observe::phase_timings::PhaseTimer;
-use crate::verdict;
 
 /// Prints a warning, if there is an error.
 pub(crate) type Warn<'a> = &'a dyn Fn(anyhow::Result<()>);
 
-/// Writes what was learned since the verdict, and loads as much of the run as can be read.
+/// Draws the last messages, and loads as much of the run as can be read.
 pub(crate) fn load(directory: &Path, summary: Summary, history: History, warn: Warn<'_>) -> Run {
-    warn(judge::write_verdict(directory, &summary));
     let draw = || match message_diagram::diagram(directory, &summary, &history)
         .context("can't draw the messages")?
     {
-        Some(diagram) => files::write(
-            directory,
-            RunFile::Messages.name(),
-            &serde_json::to_string(&diagram)?,
-        ),
+        Some(diagram) => Ok(RunFile::Messages.write_json(directory, &diagram)?),
         None => Ok(()),
     };
     warn(draw());
@@ -82,7 +74,11 @@ pub(crate) fn write(
             }
             warn(used_files::record(context).context("can't record the checksums of the programs"));
         }
-        warn(verdict::write_reports(run, || times.lap("packing")).map(drop));
+        warn(
+            run.write_and_pack(|| times.lap("packing"))
+                .map(drop)
+                .context("can't write the report"),
+        );
         drop(report);
         warn(tidied.join().unwrap_or_else(|panic| resume_unwind(panic)));
     });

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use futures_util::future::OptionFuture;
-use partita_checker::Verdict;
 use partita_history::History;
 use tokio::sync::oneshot;
 
@@ -43,7 +42,8 @@ pub(crate) async fn begin(
 ) -> anyhow::Result<Judging> {
     let (history, began) = (Arc::new(history), Instant::now());
     let ((send_verdict, verdict), (send_explained, explained)) = (oneshot::channel(), oneshot::channel());
-    let (directory, progress, times) = (run.directory.clone(), run.progress.clone(), run.times.clone());
+    let stored = partita_stored_run::open(&run.directory)?;
+    let (progress, times) = (run.progress.clone(), run.times.clone());
     let (models, checking, checked) = (run.plan.models.clone(), run.plan.checking(), Arc::clone(&history));
     let work = move || {
         // A run that was interrupted earlier still explains what it found. Only a new interruption cuts that short.
@@ -58,7 +58,7 @@ pub(crate) async fn begin(
             ends_explanation: &ends_explanation,
         };
         let (mut lap, mut send_verdict) = (times.lap("check"), Some(send_verdict));
-        let judged = judge::judge(&directory, &checked, &checkers, |verdict| {
+        let judged = judge::judge(&stored, &checked, &checkers, |verdict| {
             was_interrupted.store(progress.is_interrupted(), Relaxed);
             lap = times.lap("explanation");
             if let Some(send) = send_verdict.take() {
@@ -129,10 +129,6 @@ impl Judging {
     pub(crate) async fn finish(mut self, run: &RunContext<'_>) -> anyhow::Result<(Judgement, History)> {
         self.explain(run).await;
         let Judging { verdict, history, .. } = self.agreed()?;
-        if verdict.summary.verdict == Verdict::Invalid {
-            // Only the explanation has found the first wrong answer.
-            verdict.write_measurements(&run.directory)?;
-        }
         Ok((verdict, Arc::unwrap_or_clone(history)))
     }
 }

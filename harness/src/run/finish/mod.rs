@@ -3,9 +3,10 @@
 //! - [`teardown`] records how the nodes were found, and stops them. [`store_evidence`] stores all that was seen.
 //! - [`judging`] waits for the judge, and [`last_look`] has the order of what follows the verdict.
 //! - [`diagnostics`] and [`crash_choice`] keep the logs and disks that show the cause of a violation.
-//! - [`after_verdict`] writes the reports, with the [`message_diagram`] and the list of [`used_files`].
+//! - [`conclusion`] stores and tells the verdict, and [`after_verdict`] writes the reports, with the [`message_diagram`] and the list of [`used_files`].
 
 pub(crate) mod after_verdict;
+pub(crate) mod conclusion;
 pub(crate) mod crash_choice;
 pub(crate) mod diagnostics;
 pub(crate) mod judging;

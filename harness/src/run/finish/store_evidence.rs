@@ -2,11 +2,9 @@
 
 use partita_history::History;
 use partita_nemesis::Cluster;
+use partita_stored_run::evidence::{Conditions, Evidence, Extent, Impairment, Load, Recovery};
 
-use super::teardown::{self, Ends};
-use crate::judge::circumstances::Circumstances;
-use crate::judge::evidence::{Evidence, Load};
-use crate::judge::liveness::{Conditions, Impairment};
+use super::teardown;
 use crate::plan::Plan;
 use crate::run::cluster::setup::RunContext;
 use crate::run::observe::impairments;
@@ -16,7 +14,22 @@ use crate::run::observe::seen::{Seen, TimeZero};
 
 const MS: u64 = 1_000_000;
 
-/// Returns the history, which must be complete.
+/// Stores which run this is and how it is to be checked, before anything can end it.
+///
+/// # Errors
+/// When a file can't be written.
+pub(crate) fn begin(run: &RunContext<'_>) -> anyhow::Result<()> {
+    let evidence = Evidence {
+        extent: Extent::Unfinished,
+        run: run.identity(None),
+        expected: run.plan.expected(&History::default()),
+        recovery: Recovery::unfinished(None),
+        ..Evidence::default()
+    };
+    Ok(evidence.write(&run.directory)?)
+}
+
+/// Completes the evidence. Returns the history, which must be complete.
 ///
 /// # Errors
 /// When it can't be read back, or a file can't be written.
@@ -25,27 +38,23 @@ pub(crate) fn store(
     cluster: &Cluster,
     zero: Option<TimeZero>,
     seen: Seen,
-    ends: Ends,
 ) -> anyhow::Result<History> {
     let lap = run.times.lap("reading back");
     let history = read_history(&run.directory)?;
     drop(lap);
-    let (plan, circumstances) = (run.plan, Circumstances::read(&run.directory)?);
-    let liveness = (plan.without_majorities().is_none())
-        .then(|| conditions(plan, &history, &seen.load, seen.hindrances, &circumstances));
-    let evidence = Evidence {
+    let plan = run.plan;
+    Evidence::amend(&run.directory, |so_far| Evidence {
+        extent: Extent::Whole,
+        liveness: (plan.without_majorities().is_none())
+            .then(|| conditions(plan, &history, &seen.load, seen.hindrances, &so_far)),
         recovery: teardown::with_panics(cluster, seen.recovery),
         run: run.identity(zero),
         expected: plan.expected(&history),
         load: seen.load,
         nodes: seen.nodes,
         watched: seen.watched,
-        exits: ends.exits,
-        logs: ends.logs,
-        liveness,
-        ..Evidence::default()
-    };
-    evidence.write(&run.directory)?;
+        ..so_far
+    })?;
     Ok(history)
 }
 
@@ -55,7 +64,7 @@ fn conditions(
     history: &History,
     load: &Load,
     hindrances: Hindrances,
-    circumstances: &Circumstances,
+    seen: &Evidence,
 ) -> Conditions {
     let mut impairments = impairments::of(plan, history);
     for (node, times) in hindrances.down {
@@ -67,7 +76,7 @@ fn conditions(
     }
     // A node that has crashed never counts again, and the others are held to the promise. That is too much if it was in the middle of a
     // change of members.
-    impairments.extend(circumstances.crashes.iter().map(|crash| {
+    impairments.extend(seen.exits.crashes.iter().map(|crash| {
         Impairment {
             during: crash.time.unwrap_or(0)..u64::MAX,
             nodes: (0..plan.nodes.len())
@@ -81,7 +90,7 @@ fn conditions(
         false => 0,
     };
     // What follows a kill that the system need not survive is no finding of its own.
-    let kill = circumstances.unpromised_kill.as_ref();
+    let kill = seen.unpromised_kill.as_ref();
     Conditions {
         nodes: plan.nodes.clone(),
         homes: plan.homes().into_iter().cycle().take(workers).collect(),

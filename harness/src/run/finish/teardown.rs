@@ -5,29 +5,23 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
-use nix::sys::signal::Signal;
 use partita_history::printable;
 use partita_nemesis::{Cluster, UnexpectedExit};
+use partita_stored_run::evidence::{Crash, Evidence, Exits, Load, LoggedError, Logs, Recovery};
 use partita_stored_run::node_record::{Entry, Event, NodeRecord};
 use partita_stored_run::secrets::Secrets;
-use partita_stored_run::{CRASH, EXCUSED_EXITS, STACK};
+use partita_stored_run::{CRASH, EXCUSED_EXITS, NOT_RECOVERED, STACK};
 
-use crate::judge::circumstances::{Circumstances, Crash, LoggedError, UnpromisedKill};
-use crate::judge::evidence::{Exits, Load, Logs, Recovery};
 use crate::os::files;
 use crate::run::cluster::setup::RunContext;
-use crate::run::observe::crash::{self, is_ending, is_sudden};
+use crate::run::observe::crash::{self, is_ending};
+use crate::run::observe::exits::{FREE_BYTES_MIN, add_if_new, crashes, machine_failed, unpromised_kill};
 use crate::run::observe::seen::{Seen, TimeZero};
 use crate::run::observe::{empty_disk, logged_errors, node_diagnostics, sanitizers};
 use crate::text::log_templates::readable;
-use crate::verdict::NOT_RECOVERED;
 
 /// How long killed nodes may take to exit. They need a processor for that, which a busy machine may not have for a while.
 pub(crate) const STOP_LIMIT: Duration = Duration::from_secs(30);
-/// With less free disk space than this, in bytes, nodes can't be expected to work.
-const FREE_BYTES_MIN: u64 = 1 << 20;
-/// A server that reserves room fails before the disk is full. etcd takes 64 MB at a time.
-const RESERVED_BYTES_MAX: u64 = 256 << 20;
 
 /// In so many last lines of the log of a node that did not recover, a panic is looked for.
 const PANIC_LINES: usize = 500;
@@ -38,12 +32,6 @@ const QUOTE_WIDTH: usize = 300;
 /// So many of the exits that faults explain are shown with the verdict.
 const EXCUSED_MAX: usize = 3;
 
-/// The evidence that only the end of a run has.
-pub(crate) struct Ends {
-    pub(crate) exits: Exits,
-    pub(crate) logs: Logs,
-}
-
 /// Records which nodes have exited or panicked, and the errors in their logs. What they do later is no part of the test.
 ///
 /// # Errors
@@ -53,11 +41,11 @@ pub(crate) fn record_ends(
     cluster: &Cluster,
     zero: Option<TimeZero>,
     seen: Option<&Seen>,
-) -> anyhow::Result<Ends> {
+) -> anyhow::Result<()> {
     let nothing = Seen::default();
     let Seen { load, recovery, .. } = seen.unwrap_or(&nothing);
     let (mut crashes, mut entries) = (
-        crashes(run, cluster, zero),
+        crashes(&run.directory, cluster, zero),
         exit_entries(run, cluster, zero, load),
     );
     let searched = search_logs(run, cluster, zero, &mut crashes);
@@ -71,8 +59,15 @@ pub(crate) fn record_ends(
     if zero.is_some() {
         NodeRecord::append(&run.directory, &entries)?;
     }
-    let exits = exits(run, cluster, zero, &crashes, recovery)?;
-    let (logs, logged_errors) = searched?;
+    let exits = exits(run, cluster, zero, &crashes, recovery);
+    if exits.is_err() {
+        // What the machine did to a node must not convict the system later.
+        Evidence::amend(&run.directory, |it| Evidence {
+            exits: Exits::default(),
+            ..it
+        })?;
+    }
+    let (exits, logs) = (exits?, searched?);
     let is_bug = |(exit, trace): &(UnexpectedExit, _)| crash::is_unintended(exit, Option::as_ref(trace));
     let has_crashed = cluster
         .crashes()
@@ -80,15 +75,17 @@ pub(crate) fn record_ends(
         .min_by_key(|it| it.0.at)
         .is_some_and(is_bug)
         || crashes.iter().any(|it| it.is_only_logged || it.is_reported);
-    Circumstances::amend(&run.directory, |it| {
-        it.has_crashed_at_start =
-            has_crashed && zero.is_none() && it.refused_values.is_none() && !run.progress.is_interrupted();
-        (it.crashes, it.logged_errors) = (crashes, logged_errors);
-        it.is_replica_behind =
-            !recovery.failures.is_empty() && recovery.failures.iter().all(|it| it.is_behind);
-        it.lagging_survivors.clone_from(&recovery.lagging_survivors);
+    let has_crashed = has_crashed && zero.is_none() && !run.progress.is_interrupted();
+    Evidence::amend(&run.directory, |it| Evidence {
+        exits: Exits {
+            crashes,
+            has_crashed_at_start: has_crashed && it.refused_values.is_none(),
+            ..exits
+        },
+        logs,
+        ..it
     })?;
-    Ok(Ends { exits, logs })
+    Ok(())
 }
 
 /// Records the first kill at a slow stop that the system need not survive. Call it when no node will be stopped any more.
@@ -97,16 +94,15 @@ pub(crate) fn record_unpromised_kill(
     cluster: &Cluster,
     zero: TimeZero,
 ) -> anyhow::Result<()> {
-    let mut killed = cluster.killed_overdue().into_iter();
-    let Some((node, at)) = killed.find(|it| run.plan.must_not_kill(it.0)) else {
-        return Ok(());
-    };
-    run.facts.note("killed at a slow stop", cluster.name(node));
-    let kill = UnpromisedKill {
-        node: cluster.name(node).to_owned(),
-        time: zero.until(at),
-    };
-    Circumstances::amend(&run.directory, |it| it.unpromised_kill = Some(kill))
+    if let Some(kill) = unpromised_kill(cluster, zero, |node| run.plan.must_not_kill(node)) {
+        run.facts.note("killed at a slow stop", &kill.node);
+        let unpromised_kill = Some(kill);
+        Evidence::amend(&run.directory, |it| Evidence {
+            unpromised_kill,
+            ..it
+        })?;
+    }
+    Ok(())
 }
 
 /// Adds to each failure the panic in its node's log, if there is one.
@@ -192,6 +188,7 @@ fn exits(
             .disturbance()
             .or_else(|| run.plan.long_cut_of_containers()),
         has_no_data: run.plan.placement.is_local() && (0..cluster.len()).all(is_empty),
+        ..Exits::default()
     })
 }
 
@@ -251,7 +248,7 @@ fn search_logs(
     cluster: &Cluster,
     zero: Option<TimeZero>,
     crashes: &mut Vec<Crash>,
-) -> anyhow::Result<(Logs, Vec<LoggedError>)> {
+) -> anyhow::Result<Logs> {
     let secrets = LazyCell::new(|| Secrets::given(&run.directory));
     let (mut logs, mut errors) = (Logs::default(), Vec::new());
     for node in 0..cluster.len() {
@@ -312,33 +309,15 @@ fn search_logs(
         )
         .join("\n");
     }
-    Ok((logs, errors))
+    Ok(Logs { errors, ..logs })
 }
 
 fn end_of_log(cluster: &Cluster, node: usize) -> String {
-    files::read_end(&cluster.folder(node).join("node.log"), TRACE_BYTES)
-        .unwrap_or_else(|_| cluster.log_tail(node, PANIC_LINES))
-}
-
-/// For each node, the first exit of each signature.
-fn crashes(run: &RunContext<'_>, cluster: &Cluster, zero: Option<TimeZero>) -> Vec<Crash> {
-    let (secrets, mut all) = (LazyCell::new(|| Secrets::given(&run.directory)), Vec::new());
-    for (exit, trace) in cluster.crashes() {
-        let crash = Crash {
-            time: zero.map(|it| it.until(exit.at)),
-            ..crash::of_exit(&exit, trace.as_ref(), &secrets)
-        };
-        add_if_new(&mut all, crash);
-    }
-    all
-}
-
-fn add_if_new(all: &mut Vec<Crash>, new: Crash) {
-    let is_same =
-        |it: &Crash| (&it.node, &it.message, &it.functions) == (&new.node, &new.message, &new.functions);
-    if !all.iter().any(is_same) {
-        all.push(new);
-    }
+    files::read_end(
+        &cluster.folder(node).join(partita_stored_run::NODE_LOG),
+        TRACE_BYTES,
+    )
+    .unwrap_or_else(|_| cluster.log_tail(node, PANIC_LINES))
 }
 
 /// Stops all nodes.
@@ -352,34 +331,4 @@ pub(crate) async fn stop_nodes(run: &RunContext<'_>, cluster: &Cluster) -> anyho
         bail!("could not kill {}", left.join(", "));
     }
     Ok(())
-}
-
-/// Why the machine, and not the target, is to blame for nodes that ended; `None` if it isn't.
-fn machine_failed(cluster: &Cluster) -> Option<String> {
-    let exits = cluster.unexpected_exits();
-    let first = exits.iter().min_by_key(|it| it.at)?;
-    if let Some(killed) = exits
-        .iter()
-        .find(|exit| exit.exit.unwrapped().signal() == Some(Signal::SIGKILL as i32))
-    {
-        return Some(format!(
-            "{} was killed, but not by Partita; the machine may have run out of memory",
-            killed.node
-        ));
-    }
-    if first.exit.signal().is_some_and(is_ending) && is_sudden(first) {
-        return Some(format!(
-            "{} was ended by a signal that Partita did not send ({})",
-            first.node, first.exit
-        ));
-    }
-    let node = cluster.find(&first.node)?;
-    let free = cluster.free_bytes(node)?;
-    (free < FREE_BYTES_MIN || free < RESERVED_BYTES_MAX && !is_sudden(first)).then(|| {
-        format!(
-            "{} ended, and the disk is full or too small: {} MB are free",
-            first.node,
-            free / 1_000_000
-        )
-    })
 }

@@ -8,13 +8,13 @@ use anyhow::{Context, anyhow, bail};
 use futures_util::future::{LocalBoxFuture, OptionFuture};
 use partita_history::{FaultOutcome, FaultPhase};
 use partita_nemesis::{Cluster, schedule};
-use partita_stored_run::RunFile;
+use partita_stored_run::evidence::Load;
+use partita_stored_run::{EndReason, RunFile};
 use tokio::sync::watch;
 
 use super::node_events::NodeEvents;
 use super::pacing::FaultDriver;
 use super::{Applied, RunLoad};
-use crate::judge::evidence::Load;
 use crate::os::files;
 use crate::plan::{OnViolation, Plan};
 use crate::run::clients::{maintenance, probes};
@@ -26,7 +26,6 @@ use crate::run::watchers::Watchers;
 use crate::run::watchers::online_checker::Alarm;
 use crate::run::watchers::protocol_invariants::InvariantChecker;
 use crate::triage::trigger::STOP;
-use crate::verdict::EndReason;
 
 pub(super) struct Clients;
 

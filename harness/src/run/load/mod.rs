@@ -11,12 +11,12 @@ mod sql;
 mod test_cases;
 
 use futures_util::future::LocalBoxFuture;
+use partita_stored_run::evidence::{self, Recovery};
 
 use super::cluster::replica_progress::Progress;
 use super::cluster::setup::RunContext;
 use super::cluster::startup::{LiveCluster, Needs};
 use super::watchers::Watchers;
-use crate::judge::evidence::{self, Recovery};
 use crate::plan::{Load, Plan};
 
 /// Carries out one kind of [`Load`], on any clock.

@@ -2,10 +2,10 @@
 
 use nix::sys::signal::Signal;
 use partita_nemesis::UnexpectedExit;
+use partita_stored_run::evidence::Crash;
 use partita_stored_run::secrets::Secrets;
 use partita_target::stack_trace::{Trace, functions_of_record, is_fatal};
 
-use crate::judge::circumstances::Crash;
 use crate::text::log_templates::error_template;
 
 /// The signals with which a user or a service manager ends a job.

@@ -8,11 +8,10 @@ use partita_nemesis::event::{Event, Kind, has_words};
 use partita_nemesis::hits::{self as raw, Cause};
 use partita_nemesis::{Cluster, fault};
 use partita_stored_run::RunFile;
-use partita_stored_run::hit::{Exchange, FILE, Hit, Message, Stall, What};
+use partita_stored_run::hit::{Exchange, Hit, Message, Stall, What};
 use partita_stored_run::secrets;
 
 use super::seen::TimeZero;
-use crate::os::files;
 use crate::wire::{self, peers::Decoder};
 
 /// So many words of a log line or a request make an event. More would often be data, or change with the next edit.
@@ -235,12 +234,12 @@ pub(crate) fn write(
     }
     hits.sort_by_key(|it| it.at_us);
     let lines = hits.iter().map(|it| Ok(serde_json::to_string(it)? + "\n"));
-    files::write(run, FILE, &lines.collect::<anyhow::Result<String>>()?)
+    Ok(RunFile::Hits.write(run, lines.collect::<anyhow::Result<String>>()?)?)
 }
 
 /// Those of a run.
 pub(crate) fn read(run: &Path) -> Vec<Hit> {
-    partita_stored_run::read_records(&run.join(FILE), &mut Vec::new()).unwrap_or_default()
+    partita_stored_run::read_records(&RunFile::Hits.of(run), &mut Vec::new()).unwrap_or_default()
 }
 
 #[cfg(test)]

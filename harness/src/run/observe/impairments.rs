@@ -6,8 +6,8 @@ use partita_generator::possible_fault::FaultRole;
 use partita_history::fault_span::Injection;
 use partita_history::{FaultEvent, FaultOutcome, History};
 use partita_nemesis::fault::{self, Capability};
+use partita_stored_run::evidence::Impairment;
 
-use crate::judge::liveness::Impairment;
 use crate::plan::Plan;
 
 pub(crate) fn of(plan: &Plan, history: &History) -> Vec<Impairment> {

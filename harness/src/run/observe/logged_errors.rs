@@ -9,13 +9,13 @@ use std::path::Path;
 
 use memchr::{memchr, memmem, memrchr};
 use partita_history::printable;
+use partita_stored_run::evidence::LoggedError;
 use partita_stored_run::log_times::{FILE, Length};
 use partita_target::TargetFacts;
 use partita_target::stack_trace::{self, PANIC_SIGNS, Trace};
 use regex::bytes::RegexBuilder;
 
 use super::sanitizers::{self, SIGNALS, SIGNS, UNDEFINED};
-use crate::judge::circumstances::LoggedError;
 
 /// A log is searched in pieces of about this size, and a report is read up to the next.
 const PIECE: u64 = 1 << 20;

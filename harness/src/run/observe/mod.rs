@@ -9,6 +9,7 @@ pub(crate) mod assertions;
 
 pub(crate) mod crash;
 pub(crate) mod empty_disk;
+pub(crate) mod exits;
 pub(crate) mod facts;
 pub(crate) mod hits;
 pub(crate) mod impairments;

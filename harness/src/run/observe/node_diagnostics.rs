@@ -1,7 +1,6 @@
 //! Remarks for the user that no check covers: what the target noticed about its nodes, and which calls their disks refused.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,6 +8,7 @@ use partita_nemesis::{Cluster, UnexpectedExit};
 use partita_stored_run::secrets::Secrets;
 use partita_targets::{ClusterTarget, Remark, Target};
 
+use super::exits::EarlyRecord;
 use crate::judge::remarks::breach;
 use crate::run::progress::Progress;
 use crate::text::log_templates::readable;
@@ -38,16 +38,26 @@ fn troubles(cluster: &Cluster, remarks: &[Remark]) -> Vec<String> {
         .collect()
 }
 
-/// Shows each trouble as soon as it is known, so that nobody waits for the end of a run that can't pass. It never returns.
-pub(crate) async fn watch(cluster: Arc<Cluster>, target: ClusterTarget, progress: Progress, run: PathBuf) {
+/// Stores and shows each trouble as soon as it is known, so that nobody waits for the end of a run that can't pass. It never returns.
+pub(crate) async fn watch(
+    cluster: Arc<Cluster>,
+    target: ClusterTarget,
+    progress: Progress,
+    record: EarlyRecord,
+) {
     let mut shown = BTreeSet::new();
     loop {
         tokio::time::sleep(WATCH_EVERY).await;
         let is_first = shown.is_empty();
-        for trouble in troubles(&cluster, &target.remarks()) {
-            if shown.insert(trouble.clone()) {
-                progress.line(&Secrets::given(&run).hide(&trouble));
-            }
+        let remarks = target.remarks();
+        let mut new = troubles(&cluster, &remarks);
+        new.retain(|it| shown.insert(it.clone()));
+        if !new.is_empty() {
+            // The end of the run stores it again, and reports an error.
+            let _ = record.store(&cluster, remarks, progress.is_interrupted());
+        }
+        for trouble in new {
+            progress.line(&Secrets::given(&record.run).hide(&trouble));
         }
         if is_first
             && !shown.is_empty()

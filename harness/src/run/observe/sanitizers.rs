@@ -1,9 +1,8 @@
 //! Reads the reports of Go's race detector, ThreadSanitizer, AddressSanitizer and UBSan.
 
 use partita_history::printable;
+use partita_stored_run::evidence::{LoggedError, RACE};
 use partita_target::stack_trace::{FUNCTIONS, is_own};
-
-use crate::judge::circumstances::{LoggedError, RACE};
 
 /// The first line of each report has one of these.
 pub(super) const SIGNS: [&str; 3] = ["WARNING: DATA RACE", "Sanitizer: ", UNDEFINED];

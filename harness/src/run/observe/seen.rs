@@ -1,12 +1,12 @@
-//! What the steps of a run hand to its end, where it is stored as [evidence](crate::judge::evidence).
+//! What the steps of a run hand to its end, where it is stored as [evidence](partita_stored_run::evidence).
 
 use std::time::{Instant, SystemTime, UNIX_EPOCH};
 
+use partita_stored_run::evidence::{Load, Nodes, Recovery, Watched};
 use partita_stored_run::hit::Hit;
 use serde::{Deserialize, Serialize};
 
 use super::resources::Hindrances;
-use crate::judge::evidence::{Load, Nodes, Recovery, Watched};
 
 /// With servers in virtual time, it travels between two processes.
 #[derive(Default, Serialize, Deserialize)]

@@ -8,12 +8,12 @@ use partita_history::History;
 use partita_nemesis::Cluster;
 use partita_nemesis::hits::Sent;
 use partita_protocols::described::{self, Described};
-use partita_stored_run::diagram::{Diagram, LATE_US, Mark, MarkKind, TRAFFIC};
+use partita_stored_run::RunFile;
+use partita_stored_run::diagram::{Diagram, LATE_US, Mark, MarkKind};
 use partita_stored_run::secrets::Secrets;
 use partita_stored_run::traffic::{Entry, Message, Purpose};
 use partita_stored_run::{FORMAT, Summary};
 
-use crate::os::files;
 use crate::run::virtual_time::timed_logs::fault_lines;
 use crate::wire::peers::{self, Decoder};
 
@@ -46,7 +46,7 @@ pub(crate) fn write(
             bytes -= oldest.len();
         }
     }
-    files::write(run, TRAFFIC, &String::from_iter(lines))
+    Ok(RunFile::Traffic.write(run, String::from_iter(lines))?)
 }
 
 fn messages(
@@ -137,7 +137,8 @@ fn with_bodies(writes: Vec<Sent>) -> Vec<Sent> {
 
 /// The last messages that were sent or received before the first violation.
 pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> Option<Diagram> {
-    let mut all: Vec<Message> = partita_stored_run::read_records(&run.join(TRAFFIC), &mut Vec::new()).ok()?;
+    let mut all: Vec<Message> =
+        partita_stored_run::read_records(&RunFile::Traffic.of(run), &mut Vec::new()).ok()?;
     let violation = summary
         .checks
         .iter()
@@ -234,6 +235,9 @@ mod tests {
             fates
         );
         assert_eq!(all[4].word, "MsgHeartbeat, term 3");
-        crate::text::documented_formats::assert_documented(TRAFFIC, &serde_json::to_value(&all[4]).unwrap());
+        crate::text::documented_formats::assert_documented(
+            RunFile::Traffic.name(),
+            &serde_json::to_value(&all[4]).unwrap(),
+        );
     }
 }

@@ -16,7 +16,9 @@ use partita_checker::ObjectLevel;
 use partita_generator::pace::Pace;
 use partita_history::object;
 use partita_nemesis::{fault, schedule};
-
+use partita_stored_run::EndReason;
+use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
+use partita_stored_run::evidence::{FailedReads, Recovery, Settling};
 use partita_workloads::cold_keys::ColdKeys;
 use tokio::sync::watch;
 use tokio::time::Instant;
@@ -27,13 +29,8 @@ use super::cluster::startup::LiveCluster;
 use super::lock;
 use super::observe::node_diagnostics;
 use super::watchers::online_checker::OnlineChecker;
-use crate::judge::cluster::recovery_failure::RecoveryFailure;
-use crate::judge::evidence::Recovery;
-use crate::judge::failed_final_reads::FailedReads;
-use crate::judge::work_in_flight::Settling;
 use crate::plan::OnViolation;
 use crate::registry::name_lookup::built_in_workload;
-use crate::verdict::EndReason;
 
 /// How often to restart nodes that exited because of what a fault left behind.
 const RESTART_EVERY: Duration = Duration::from_secs(1);

@@ -3,6 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use partita_stored_run::CheckOutcome;
+use partita_stored_run::evidence::Recovery;
+use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
 use partita_stored_run::groups::if_named;
 use partita_stored_run::node_record::Event;
 use partita_target::ByGroup;
@@ -10,15 +13,12 @@ use partita_targets::Contents;
 use tokio::time::{Instant, sleep};
 
 use crate::judge::cluster::members;
-use crate::judge::cluster::recovery_failure::RecoveryFailure;
 use crate::judge::cluster::replica_agreement::{self, Look};
-use crate::judge::evidence::Recovery;
 use crate::run::cluster::node_status::{MemberLists, StatusPoller};
 use crate::run::cluster::replica_progress::{Progress, ReplicaProgress};
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
 use crate::run::observe::recorder::Recorder;
-use crate::verdict::CheckOutcome;
 
 const PERIOD: Duration = Duration::from_millis(100);
 /// Between checksums during the load, which may be expensive.

@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use partita_checker::{Anomaly, Check, Verdict};
 use partita_history::{History, OpId, Outcome, Value};
+use partita_stored_run::evidence::Settling;
 use partita_targets::Request;
 use tokio::time::{Instant, sleep};
 
 use super::settling;
 use crate::judge::late_work::Trial;
-use crate::judge::work_in_flight::Settling;
 use crate::os::checker_budget::until;
 use crate::run::clients::prefixed;
 use crate::run::cluster::setup::RunContext;

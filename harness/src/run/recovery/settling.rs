@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::OptionFuture;
+use partita_stored_run::evidence::{Restart, Settling};
 use tokio::time::{Instant, sleep};
 
-use crate::judge::work_in_flight::{Restart, Settling};
 use crate::plan::Plan;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;

@@ -11,7 +11,7 @@ use crate::verdict;
 pub(crate) const FACT: &str = "unlike Linux";
 
 /// Each as a clause.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Departures {
     doubtful: Vec<String>,
     /// Runtimes make these calls for any program.
@@ -69,7 +69,7 @@ impl Departures {
         }
     }
 
-    pub(crate) fn doubt(&self) -> verdict::Doubt {
-        verdict::Doubt::UnlikeLinux(self.doubtful.join(", "))
+    pub(crate) fn doubt(&self) -> partita_stored_run::evidence::Doubt {
+        partita_stored_run::evidence::Doubt::UnlikeLinux(self.doubtful.join(", "))
     }
 }

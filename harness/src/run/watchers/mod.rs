@@ -7,14 +7,14 @@ pub(super) mod trace;
 use std::path::Path;
 
 use futures_util::future::OptionFuture;
+use partita_stored_run::Site;
+use partita_stored_run::evidence::Watched;
 
 use self::online_checker::OnlineChecker;
 use self::protocol_invariants::InvariantChecker;
-use crate::judge::evidence::Watched;
 use crate::plan::Plan;
 use crate::run::observe::assertions::AssertionWatcher;
 use crate::run::observe::seen::TimeZero;
-use crate::verdict::Site;
 
 pub(crate) struct Watchers {
     pub(crate) online: OnlineChecker,

@@ -15,10 +15,10 @@ use anyhow::Context;
 use partita_protocols::ProtocolKind;
 use partita_replica::input_log::Reader;
 use partita_simulator::Violation;
+use partita_stored_run::{CheckOutcome, Held};
 use tokio::sync::watch;
 
 use crate::plan::Plan;
-use crate::verdict::{CheckOutcome, Held};
 
 /// The file with the steps, in the run directory. Like all temporary files there, its name begins with a dot.
 const FILE: &str = ".steps";

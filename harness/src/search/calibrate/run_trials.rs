@@ -244,6 +244,6 @@ impl Experiment<'_> {
 /// Whether the defect should cause this finding in real processes.
 fn is_expected_in_processes(defect: Option<&Defect>, found: &str) -> bool {
     defect.is_some_and(|defect| {
-        defect.anomalies.contains(&found) || crate::verdict::CheckKind::is_node_violation(found)
+        defect.anomalies.contains(&found) || partita_stored_run::CheckKind::is_node_violation(found)
     })
 }

@@ -22,7 +22,6 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, bail, ensure};
 use partita_checker::Verdict;
 use partita_stored_run::RunFile;
-use serde::Deserialize;
 
 use super::saved_state::Corpus;
 use crate::os::files;
@@ -201,11 +200,7 @@ impl HuntDir {
 
 /// Whether a stored run has passed, or has only done too little.
 fn has_no_failure(run: &Path) -> bool {
-    #[derive(Deserialize)]
-    struct Judged {
-        verdict: Verdict,
-    }
-    files::read_json(&RunFile::Verdict.of(run)).is_ok_and(|it: Judged| it.verdict < Verdict::Unknown)
+    partita_stored_run::verdict(run).is_ok_and(|it| it.verdict < Verdict::Unknown)
 }
 
 fn lock(directory: &Path) -> anyhow::Result<File> {

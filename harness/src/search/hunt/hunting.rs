@@ -11,6 +11,8 @@ use partita_checker::Verdict;
 use partita_generator::hunt::rota::Charge;
 
 pub(crate) use self::under_way::Activity;
+use partita_stored_run::EndReason;
+
 use self::under_way::UnderWay;
 use super::Hunt;
 use super::budget::Budget;
@@ -19,7 +21,6 @@ use super::replays::Replays;
 use super::room::Room;
 use super::saved_state::{Corpus, Schedule, StoredViolation};
 use super::steering::{Steering, with_aimed_crashes};
-use crate::judge::circumstances::Circumstances;
 use crate::os::files;
 use crate::plan::Plan;
 use crate::reproduce::confirmation::{Confirmation, InHunt, failed_start};
@@ -31,7 +32,6 @@ use crate::search::tally::Ending;
 use crate::triage::signature::Signature;
 use crate::triage::trigger::{Need, with_milder};
 use crate::triage::{Case, Shrank};
-use crate::verdict::EndReason;
 
 /// The number of the run that looks for common bugs.
 const FIRST: u64 = 0;
@@ -293,7 +293,7 @@ impl Search for Hunting<'_> {
             }
             Err(broken) => {
                 let run = broken.outcome.as_ref().map(|outcome| &outcome.run_dir);
-                let refusal = run.and_then(|it| Circumstances::read(it).ok()?.refused_values);
+                let refusal = run.and_then(|it| partita_stored_run::open(it).ok()?.evidence.refused_values);
                 match refusal.filter(|_| planned.schedule.value_size.is_some()) {
                     Some(refusal) => self.keep_values_small(&refusal),
                     // A run that is cancelled while it starts has no result, but is not broken.

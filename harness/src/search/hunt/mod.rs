@@ -48,6 +48,8 @@ use partita_generator::hunt::{crash_schedule, strategies};
 use rand::RngExt;
 
 pub(crate) use self::choices::VARIED;
+use partita_stored_run::CheckKind;
+
 use self::choices::search_space;
 use self::directory::HuntDir;
 use self::saved_state::{Corpus, GapCount, Schedule};
@@ -60,7 +62,6 @@ use crate::triage::known::Suppression;
 use crate::triage::signature::HISTORY;
 use crate::triage::trigger::Need;
 use crate::triage::{end_night, suppress};
-use crate::verdict::CheckKind;
 use crate::verdict::failure::Failure;
 
 /// The default faults: those that a correct server survives.

@@ -8,7 +8,7 @@ use anyhow::anyhow;
 use partita_checker::{Analysis, Verdict};
 use partita_history::{FaultOutcome, FaultPhase};
 use partita_stored_run::node_record::NodeRecord;
-use partita_stored_run::{Run, RunFile};
+use partita_stored_run::{CheckKind, Run};
 use partita_targets::RecordedMessage;
 
 use super::capacity::Capacity;
@@ -17,15 +17,12 @@ use super::offered;
 use super::reached::Reached;
 use super::saved_state::{Corpus, RunResult, WEAK};
 use super::warnings::{Warnings, WorstOutages};
-use crate::judge::circumstances::Circumstances;
-use crate::judge::liveness::Stored;
 use crate::os::files;
 use crate::plan::{Load, Plan};
 use crate::run::directory;
 use crate::run::finish::message_diagram;
 use crate::run::job::Job;
 use crate::run::subprocess::{self, FinishedRun};
-use crate::verdict::CheckKind;
 
 /// A run's outcome, the name of its directory, and its result.
 pub(super) type Finished = (FinishedRun, String, RunResult);
@@ -90,31 +87,24 @@ pub(super) fn run(
     }
     let run = partita_stored_run::load(&outcome.run_dir)?;
     let messages = message_diagram::of_nodes(&outcome.run_dir, &run.summary.nodes)?;
-    let test_cases = RunFile::TestCases.of(&outcome.run_dir);
-    let liveness = Stored::read(&run.directory)?.unwrap_or_default();
-    let Circumstances {
-        traced,
-        groups,
-        doubtful_steps,
-        ..
-    } = Circumstances::read(&run.directory)?;
+    let details = run.summary.details.clone();
     let mut result = RunResult {
-        test_cases: test_cases
-            .exists()
-            .then(|| files::read_json(&test_cases))
-            .transpose()?
-            .unwrap_or_default(),
+        test_cases: run.evidence.load.test_cases.clone(),
         called: offered::called(plan, &run.history, &outcome.run_dir),
         reached: Reached::of(
             plan,
             &run,
             &NodeRecord::read(&run.directory)?,
-            traced.unwrap_or_default(),
-            groups,
+            details.traced.unwrap_or_default(),
+            details.groups,
         ),
-        warnings: Warnings::of(&run, doubtful_steps, &plan.variables),
-        outages: WorstOutages::of(&liveness),
-        held_up: liveness.starved_share(),
+        warnings: Warnings::of(&run, details.doubtful_steps, &plan.variables),
+        outages: WorstOutages::of(&details.outages.unwrap_or_default()),
+        held_up: run
+            .evidence
+            .liveness
+            .as_ref()
+            .map_or(0.0, |it| it.starved_share()),
         ..result(plan, &run, &messages)
     };
     if is_guided {
@@ -144,7 +134,7 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> RunResul
     for role in took.clone().flat_map(|value| value.roles.values()) {
         *roles.entry(role.clone()).or_default() += 1;
     }
-    let is_starved = !plan.least_work().shortfalls(&run.history).is_empty();
+    let is_starved = !crate::judge::shortfalls(&plan.least_work(), &run.history).is_empty();
     let checks = run.summary.checks.iter();
     let unmade = checks.filter(|check| {
         check.verdict == Verdict::NotExercised && !is_starved && run.summary.verdict != Verdict::Invalid

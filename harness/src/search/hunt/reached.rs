@@ -5,13 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use partita_generator::possible_fault::FaultRole;
 use partita_history::{FaultOutcome, FaultPhase};
 use partita_nemesis::fault::{self, Capability};
-use partita_stored_run::Run;
 use partita_stored_run::groups::named;
 use partita_stored_run::node_record::{Event, NodeRecord};
 use partita_stored_run::timeline::tenures;
+use partita_stored_run::{ReachedGroups, Run, Traced};
 use serde::Serialize;
 
-use crate::judge::circumstances::{ReachedGroups, Traced};
 use crate::plan::Plan;
 
 /// A restart is just after a vote if it comes so soon. The election may then still be open.

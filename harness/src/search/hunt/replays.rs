@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use partita_checker::Verdict;
-use partita_stored_run::RunFile;
+use partita_stored_run::EndReason;
 
 use super::Hunt;
 use super::saved_state::{RunResult, Schedule};
@@ -14,7 +14,6 @@ use crate::run::subprocess::FinishedRun;
 use crate::triage::Case;
 use crate::triage::show::PLANS;
 use crate::triage::trigger::with_milder_faults;
-use crate::verdict::EndReason;
 
 /// The plans that are to be tried in this night.
 pub(super) struct Replays(Vec<Replay>);
@@ -191,11 +190,7 @@ pub(super) fn tries(
         return Ok(Vec::new());
     }
     let run = &outcome.run_dir;
-    let seen = violations::of(
-        run,
-        &files::read_json(&RunFile::Verdict.of(run))?,
-        plan.workload.object(),
-    );
+    let seen = violations::of(run, &partita_stored_run::verdict(run)?, plan.workload.object());
     let is_judged = |it: Verdict| [Verdict::Valid, Verdict::Invalid].contains(&it);
     let has_faults = plan.faults.iter().all(|it| result.took.contains(&it.id));
     let is_whole = outcome.verdict == Verdict::Valid

@@ -10,6 +10,8 @@ use partita_generator::hunt::random_schedule::EarlierRuns;
 pub(crate) use partita_generator::hunt::search_space::Schedule;
 use partita_generator::hunt::waste::{Effort, Spent, Waste};
 use partita_nemesis::crash_points::CrashPoints;
+use partita_stored_run::CheckKind;
+use partita_stored_run::evidence::Tried;
 use serde::{Deserialize, Serialize};
 
 use self::upgrade::upgrade;
@@ -18,13 +20,11 @@ use super::coverage::{Observation, ObservationKind};
 use super::crash_point_coverage::{CrashPointCoverage, ErrorPointCoverage};
 use super::reached::Reached;
 use super::warnings::{Warnings, WorstOutages};
-use crate::judge::evidence::Tried;
 use crate::os::files;
 use crate::results::nights::Night;
 use crate::text::units::counted;
 use crate::triage::Case;
 use crate::triage::known::Suppression;
-use crate::verdict::CheckKind;
 
 /// The version of `corpus.json`.
 pub(crate) const FORMAT: u32 = 1;

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use partita_generator::Random;
 use partita_nemesis::fault::{self, Failpoint};
+use partita_stored_run::CheckKind;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
@@ -14,7 +15,6 @@ use crate::judge::violations::causes;
 use crate::plan::{Plan, failpoints, is_crash};
 use crate::triage::Case;
 use crate::triage::trigger::{Need, Trigger, with_milder, with_milder_faults};
-use crate::verdict::CheckKind;
 
 /// A run that shows a case again weighs as much as so many that had its needs, and did not.
 const COST_OF_A_REPEAT: u32 = 6;

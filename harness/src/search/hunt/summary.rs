@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use partita_checker::Verdict;
+use partita_stored_run::evidence::NEVER_RIGHT;
 
 use super::hunting::Finding;
 use super::offered::Unused;
@@ -17,7 +18,6 @@ use crate::text::units::counted;
 use crate::triage::Case;
 use crate::triage::known::{self, Suppression};
 use crate::triage::show::Listing;
-use crate::verdict::doubt::NEVER_RIGHT;
 
 /// So many findings are named in the reason.
 const NAMES_MAX: usize = 3;

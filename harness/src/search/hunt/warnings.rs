@@ -7,7 +7,7 @@ use partita_history::{clock, printable};
 use partita_stored_run::{Run, WARNINGS};
 use serde::{Deserialize, Serialize};
 
-use crate::judge::liveness::Stored;
+use partita_stored_run::LongestOutages;
 
 /// By their kinds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,7 +85,7 @@ impl Warnings {
 pub(crate) struct WorstOutages(BTreeMap<String, u64>);
 
 impl WorstOutages {
-    pub(super) fn of(liveness: &Stored) -> WorstOutages {
+    pub(super) fn of(liveness: &LongestOutages) -> WorstOutages {
         let by_fault = liveness.by_fault.iter();
         WorstOutages(
             by_fault

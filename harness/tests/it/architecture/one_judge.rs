@@ -83,22 +83,8 @@ fn one_type_names_the_files_of_a_run() {
     use RunFile::*;
     // A project has a definition too, and a hunt has a file for JUnit.
     let files = [
-        Plan,
-        History,
-        Faults,
-        Nodes,
-        Metrics,
-        Resources,
-        Trace,
-        Evidence,
-        Circumstances,
-        Violation,
-        Verdict,
-        Findings,
-        Liveness,
-        Figures,
-        Messages,
-        Report,
+        Plan, History, Faults, Nodes, Metrics, Resources, Trace, Evidence, Violation, Verdict, Findings,
+        Liveness, Figures, Messages, Report,
     ];
     let spells = |text: &str| {
         let product = text.split("mod tests {").next().unwrap();

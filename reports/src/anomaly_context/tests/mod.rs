@@ -292,7 +292,7 @@ fn cut(faults: &[(&str, &str, FaultOutcome, &[&str], u64)]) -> Option<String> {
         planned.value.what = format!("{shape}: in words");
         events.extend([planned, injected]);
     }
-    partita_stored_run::old_run_formats::fill_in_effects(&mut events);
+    partita_stored_run::upgrade::add_effects(&mut events);
     let nodes = [1, 2, 3, 4, 5].map(|n| format!("n{n}"));
     let mut history = History::default();
     history.faults = events;

@@ -11,8 +11,8 @@ use std::rc::Rc;
 use partita_checker::Verdict;
 use partita_consensus::explain::{Frame, Frames, NodeState, group_in};
 use partita_history::OpId;
-use partita_stored_run::{Run, RunFile, compression, groups, read_json, shown_group};
-use serde::{Deserialize, Serialize};
+use partita_stored_run::{Run, RunFile, compression, groups, shown_group};
+use serde::Serialize;
 
 use self::missed_write::MissedWrite;
 use super::seconds;
@@ -45,32 +45,17 @@ pub(crate) struct ReplicatedLog {
     frames: String,
 }
 
-#[derive(Deserialize, Serialize)]
+#[derive(Serialize)]
 struct Invariant {
     name: String,
-    #[serde(default)]
     lines: Vec<u64>,
-    #[serde(default, skip_serializing)]
-    site: Site,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct Site {
-    groups: Vec<String>,
-}
-
-#[derive(Deserialize)]
-struct Circumstances {
-    #[serde(default)]
-    broken_invariants: Vec<Invariant>,
 }
 
 impl ReplicatedLog {
     /// `None` without a trace. `room` is how many bytes the operations have left.
     pub(crate) fn of(run: &Run, room: usize) -> Option<ReplicatedLog> {
         let directory = Some(&*run.directory).filter(|it| run.plan.is_some() && !it.as_os_str().is_empty());
-        let trace = compression::find(&RunFile::Trace.of(directory?))?;
+        let trace = RunFile::Trace.find(directory?)?;
         let log = ReplicatedLog::of_trace(run, &trace, MissedWrite::of(run).as_ref(), room);
         Some(log.unwrap_or_else(|error| ReplicatedLog {
             notes: vec![format!("The trace is left out, since it can't be read: {error}.")],
@@ -106,14 +91,13 @@ impl ReplicatedLog {
             // Nothing says which group has the key.
             write = None;
         }
-        match read_json::<Circumstances>(&trace.with_file_name(RunFile::Circumstances.name())) {
-            Ok(stored) => log.invariants = stored.map_or(Vec::new(), |it| it.broken_invariants),
-            Err(error) => log
-                .notes
-                .push(format!("Broken invariants are not marked: {error}.")),
-        }
-        log.invariants
-            .retain(|it| !it.lines.is_empty() && (group.is_none() || it.site.groups.first() == group));
+        let broken = run.summary.details.broken_invariants.iter().cloned();
+        let shown =
+            broken.filter(|it| !it.lines.is_empty() && (group.is_none() || it.site.groups.first() == group));
+        log.invariants = Vec::from_iter(shown.map(|it| Invariant {
+            name: it.name,
+            lines: it.lines,
+        }));
         if let Some(write) = write {
             let mut trail = write.trail();
             each_line(trace, None, |it| trail.line(it))?;

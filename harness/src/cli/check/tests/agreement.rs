@@ -141,7 +141,7 @@ fn charted_losses(page: &Json) -> u64 {
 
 /// The same result as a run in this directory.
 fn stored(result: &CheckedFile<'_>, history: &History, directory: &Path) -> Run {
-    partita_reports::write_findings(directory, &result.findings).unwrap();
+    partita_stored_run::write_findings(directory, &result.findings).unwrap();
     let run = Run::of_history(
         directory,
         history.clone(),

@@ -12,18 +12,18 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use futures_util::future::LocalBoxFuture;
+use partita_stored_run::EndReason;
+use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
+use partita_stored_run::evidence::{Load, Recovery};
 
 use self::lanes::Lanes;
 use super::{Applied, RunLoad};
-use crate::judge::cluster::recovery_failure::RecoveryFailure;
-use crate::judge::evidence::{Load, Recovery};
 use crate::plan::Plan;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::{LiveCluster, Needs};
 use crate::run::lock;
 use crate::run::progress::Counts;
 use crate::run::watchers::Watchers;
-use crate::verdict::EndReason;
 
 /// How often the history gets a tally.
 const TICK: Duration = Duration::from_millis(500);

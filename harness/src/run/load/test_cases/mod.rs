@@ -30,18 +30,19 @@ use partita_history::{Event, EventType, History, Value, counted};
 use partita_stored_run::RunFile;
 
 pub(super) use self::faults::Running;
+use partita_stored_run::EndReason;
+use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
+use partita_stored_run::evidence::{Load, Recovery};
+
 use self::search::Search;
 use self::test_case::{TestCase, Trouble};
 use super::{Applied, RunLoad};
-use crate::judge::cluster::recovery_failure::RecoveryFailure;
-use crate::judge::evidence::{Load, Recovery};
 use crate::os::{checker_budget, files};
 use crate::plan::{Plan, RunRequest};
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::{LiveCluster, Needs};
 use crate::run::observe::empty_disk;
 use crate::run::watchers::Watchers;
-use crate::verdict::EndReason;
 
 /// The fact that says how many test cases there were.
 const TEST_CASES: &str = "lives";

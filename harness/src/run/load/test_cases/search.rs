@@ -14,6 +14,7 @@ use partita_generator::{Random, random};
 use partita_history::OpEvent;
 use partita_nemesis::crash_points::{Place, RecordedDisk};
 use partita_nemesis::disk::{Recording, Replay};
+use partita_stored_run::evidence::Tried;
 use partita_workloads::ordered_map::inventory::Inventory;
 use rand::RngExt;
 use tokio::time::Instant;
@@ -25,7 +26,6 @@ use super::pace::{Pace, time_for_states};
 use super::ranking::{Way, rank};
 use super::test_case::{TestCase, Trouble};
 use super::variants::{self, Variant};
-use crate::judge::evidence::Tried;
 use crate::plan::{FaultStep, Plan, Step};
 
 /// Crash states get so many times as long as the test cases take. Where calls fail they get less, since each failed call needs

@@ -182,9 +182,10 @@ fn is_file(path: &Path) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use partita_stored_run::CheckOutcome;
+
     use super::super::line::{Kind, tests::line, tests::sorted};
     use super::*;
-    use crate::verdict::CheckOutcome;
 
     fn node() -> (tempfile::TempDir, NodeFiles) {
         let run = tempfile::tempdir().unwrap();

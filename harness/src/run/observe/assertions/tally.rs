@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 use partita_history::counted;
+use partita_stored_run::{CheckOutcome, Held};
 
 use super::line::{Assertion, Kind};
-use crate::verdict::{CheckOutcome, Held};
 
 /// How many different assertions are kept, and as many that failed. Messages with numbers in them would never end.
 const KEPT_MAX: usize = 10_000;

@@ -17,11 +17,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use partita_generator::Op;
 use partita_history::{FaultOutcome, FaultPhase, FaultValue, Outcome, Value, object};
+use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
 use partita_targets::Completion;
 use partita_workloads::OK_MIN;
 
 use self::streak::Streak;
-use crate::judge::cluster::recovery_failure::RecoveryFailure;
 
 /// How often in a row all nodes must have responded alike. Once could be a leadership that has moved through them all.
 const ROUNDS_MIN: u32 = 3;

@@ -1,6 +1,6 @@
 //! The failures since something last worked.
 
-use crate::judge::cluster::recovery_failure::RecoveryFailure;
+use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
 
 /// So many errors in a row are no coincidence,
 const ERRORS_MIN: u64 = 10;

@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use anyhow::ensure;
+use partita_stored_run::{CheckKind, EndReason};
 
 use super::{Finding, Hunting, Planned, REPLAY, RunEnd};
 use crate::reproduce::confirmation::{self, failed_start};
@@ -15,7 +16,6 @@ use crate::search::hunt::replays;
 use crate::search::hunt::saved_state::RunResult;
 use crate::search::tally::Ending;
 use crate::triage::{Case, are_known, unjudged_percent};
-use crate::verdict::{CheckKind, EndReason};
 
 const GAVE_UP: &str = "the checker gave up, beside a known violation";
 

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use partita_checker::Verdict;
 use partita_generator::hunt::rota::Lasted;
+use partita_stored_run::EndReason;
 
 use super::{Hunting, Planned, REPLAY, Ran};
 use crate::os::busy_machine;
 use crate::registry::name_lookup::spelling;
-use crate::verdict::EndReason;
 
 /// A run has starved if the machine has held it up for more than this share of its load. Brief waits come at each restart.
 const HELD_UP_MAX: f64 = 0.25;

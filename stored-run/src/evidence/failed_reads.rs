@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::measures::is_answer;
 use partita_history::{EventType, History, OpEvent, Operation, Outcome, Value};
-use partita_stored_run::measures::is_answer;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::rewinds::written;
+use crate::history_queries::written;
 
 /// How many keys are named.
 const KEYS_MAX: usize = 3;
@@ -15,12 +15,12 @@ type Keys = BTreeMap<Option<Value>, Failures>;
 
 /// Tracks the failures among the final reads.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct FailedReads {
+pub struct FailedReads {
     /// The failures since each key was last answered.
     #[serde(serialize_with = "as_pairs", deserialize_with = "from_pairs")]
     keys: Keys,
     /// How many operations succeeded.
-    pub(crate) succeeded: u64,
+    pub succeeded: u64,
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -41,7 +41,7 @@ fn from_pairs<'de, D: Deserializer<'de>>(from: D) -> Result<Keys, D::Error> {
 
 impl FailedReads {
     /// An operation began or ended.
-    pub(crate) fn note(&mut self, event: &OpEvent) {
+    pub fn note(&mut self, event: &OpEvent) {
         match event.kind {
             EventType::Invoke => {}
             EventType::Ok => {
@@ -63,13 +63,13 @@ impl FailedReads {
     }
 
     /// Whether no key is left whose last read failed.
-    pub(crate) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.keys.is_empty()
     }
 
     /// Whether the calls that fail now have never succeeded. The client is then as likely to be at fault as the system: it may
     /// not understand "no such key", for example. But that is no excuse if the key was written, and others can be read.
-    pub(crate) fn never_succeeded(&self, history: &History) -> bool {
+    pub fn never_succeeded(&self, history: &History) -> bool {
         let is_unread = |operation: &Operation<'_>| {
             let failures = self.keys.get(&operation.key.cloned());
             failures.is_some_and(|failures| failures.functions.contains(operation.f))
@@ -87,7 +87,7 @@ impl FailedReads {
     }
 
     /// Whether only `dequeue` fails, and has never said that a queue is empty. Its error may then mean just that.
-    pub(crate) fn may_mean_empty(&self, history: &History) -> bool {
+    pub fn may_mean_empty(&self, history: &History) -> bool {
         let mut functions = self.keys.values().flat_map(|failures| &failures.functions);
         let is_empty =
             |it: Operation<'_>| it.f == "dequeue" && it.outcome == Outcome::Ok && it.output.is_null();
@@ -95,7 +95,7 @@ impl FailedReads {
     }
 
     /// What could not be read, as a clause.
-    pub(crate) fn describe(&self) -> String {
+    pub fn describe(&self) -> String {
         let name = |key: &Value| match key {
             Value::Str(name) => name.clone(),
             other => other.to_string(),

@@ -5,11 +5,11 @@ use partita_checker::{Analysis, Verdict};
 use partita_history::counted;
 use serde::{Deserialize, Serialize};
 
-use super::{CheckKind, EndReason};
+use crate::{CheckKind, EndReason};
 
 /// The result of one check of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum CheckOutcome {
+pub enum CheckOutcome {
     /// It found no violation. That is a pass only if it observed something.
     Held(Held),
     Invalid(String),
@@ -27,7 +27,7 @@ pub(crate) enum CheckOutcome {
 
 /// A claim that no observation has contradicted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Held {
+pub struct Held {
     claim: String,
     observed: Vec<Observed>,
     skipped: Vec<String>,
@@ -49,7 +49,7 @@ struct Observed {
 
 impl Held {
     /// A claim, and the observations that could have contradicted it: `Held::new("no term had two leaders", "in", 212, "sample")`.
-    pub(crate) fn new(claim: impl Into<String>, how: &str, count: u64, unit: &str) -> Held {
+    pub fn new(claim: impl Into<String>, how: &str, count: u64, unit: &str) -> Held {
         let held = Held {
             claim: claim.into(),
             observed: Vec::new(),
@@ -62,45 +62,45 @@ impl Held {
     }
 
     /// Adds observations of another kind.
-    pub(crate) fn and(mut self, how: &str, count: u64, unit: &str) -> Held {
+    pub fn and(mut self, how: &str, count: u64, unit: &str) -> Held {
         let (how, unit) = (how.to_owned(), unit.to_owned());
         self.observed.push(Observed { how, count, unit });
         self
     }
 
     /// Adds what the check did not look at, each as a clause that stands by itself.
-    pub(crate) fn skipping(mut self, skipped: impl IntoIterator<Item = String>) -> Held {
+    pub fn skipping(mut self, skipped: impl IntoIterator<Item = String>) -> Held {
         self.skipped.extend(skipped);
         self
     }
 
     /// Adds what speaks against the claim without refuting it, which makes the pass weak.
-    pub(crate) fn weakly(mut self, weaknesses: impl IntoIterator<Item = String>) -> Held {
+    pub fn weakly(mut self, weaknesses: impl IntoIterator<Item = String>) -> Held {
         self.weaknesses.extend(weaknesses);
         self
     }
 
-    pub(crate) fn with_note(self, note: Option<String>) -> Held {
+    pub fn with_note(self, note: Option<String>) -> Held {
         Held { note, ..self }
     }
 
     /// Says what to do if nothing was observed.
-    pub(crate) fn or_else(self, remedy: &str) -> Held {
+    pub fn or_else(self, remedy: &str) -> Held {
         let remedy = Some(remedy.to_owned());
         Held { remedy, ..self }
     }
 
-    pub(crate) fn has_observed(&self) -> bool {
+    pub fn has_observed(&self) -> bool {
         self.observed.iter().any(|it| it.count > 0)
     }
 
-    pub(crate) fn is_weak(&self) -> bool {
+    pub fn is_weak(&self) -> bool {
         !self.weaknesses.is_empty()
     }
 
     /// The same of a part of the cluster, which `preface` names. `rest` is a sentence about the other parts.
     /// A gap that `all` have is said of the whole.
-    pub(crate) fn of_part(mut self, preface: &str, rest: Option<String>, all: &[&Held]) -> Held {
+    pub fn of_part(mut self, preface: &str, rest: Option<String>, all: &[&Held]) -> Held {
         let own = (self.skipped.iter_mut()).filter(|it| all.iter().any(|part| !part.skipped.contains(it)));
         for text in own.chain(&mut self.weaknesses).chain([&mut self.claim]) {
             text.insert_str(0, preface);
@@ -138,7 +138,7 @@ impl From<Held> for CheckOutcome {
 
 impl CheckOutcome {
     /// Its verdict and the reason. There are none for what is not stored as a check.
-    pub(crate) fn judged(&self) -> Option<(Verdict, String)> {
+    pub fn judged(&self) -> Option<(Verdict, String)> {
         Some(match self {
             CheckOutcome::Held(held) if held.has_observed() => (Verdict::Valid, held.sentence()),
             CheckOutcome::Held(held) => (Verdict::NotExercised, held.sentence()),
@@ -152,27 +152,26 @@ impl CheckOutcome {
 
 /// Something that a pass does not cover.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Gap {
-    pub(crate) kind: CheckKind,
-    pub(crate) what: String,
+pub struct Gap {
+    pub kind: CheckKind,
+    pub what: String,
 }
 
 /// The results of all checks of a run, in the form in which they are stored.
 #[derive(Debug, Default)]
-pub(crate) struct CheckResults {
+pub struct CheckResults {
     /// The first with the worst verdict gives the run its reason.
-    pub(crate) checks: Vec<Analysis>,
-    pub(crate) not_exercised: Vec<String>,
-    pub(crate) gaps: Vec<Gap>,
-    pub(crate) weaknesses: Vec<String>,
+    pub checks: Vec<Analysis>,
+    pub not_exercised: Vec<String>,
+    pub gaps: Vec<Gap>,
+    pub weaknesses: Vec<String>,
 
-    pub(crate) ended: EndReason,
-    /// See [`rate`](super::rate).
-    pub(crate) rate: partita_stored_run::Rate,
+    pub ended: EndReason,
+    pub rate: crate::Rate,
 }
 
 impl CheckResults {
-    pub(crate) fn add(&mut self, kind: CheckKind, outcome: CheckOutcome) {
+    pub fn add(&mut self, kind: CheckKind, outcome: CheckOutcome) {
         self.checks
             .extend(outcome.judged().map(|(verdict, reason)| Analysis {
                 checker: kind.name().to_owned(),
@@ -195,10 +194,9 @@ impl CheckResults {
     }
 }
 
-#[cfg(test)]
 impl CheckOutcome {
-    /// `invalid: ...`, `weak: ...` and so on.
-    pub(crate) fn told(&self) -> String {
+    /// For tests: `invalid: ...`, `weak: ...` and so on.
+    pub fn told(&self) -> String {
         let mut results = CheckResults::default();
         results.add(CheckKind::Other, self.clone());
         match (results.weaknesses.first(), self.judged()) {

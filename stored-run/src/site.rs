@@ -5,20 +5,20 @@ use serde::{Deserialize, Serialize};
 /// Times are nanoseconds on the run's clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Site {
+pub struct Site {
     /// `None` if nothing has timed it.
-    pub(crate) time: Option<u64>,
+    pub time: Option<u64>,
     /// If it lies between two readings of the clock: the second. `time` is then the first.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) until: Option<u64>,
-    pub(crate) nodes: Vec<String>,
+    pub until: Option<u64>,
+    pub nodes: Vec<String>,
     /// The Raft group, if it has a name, and then the others with such a violation.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) groups: Vec<String>,
+    pub groups: Vec<String>,
 }
 
 impl Site {
-    pub(crate) fn new(time: Option<u64>, nodes: impl IntoIterator<Item = impl Into<String>>) -> Site {
+    pub fn new(time: Option<u64>, nodes: impl IntoIterator<Item = impl Into<String>>) -> Site {
         let mut nodes = Vec::from_iter(nodes.into_iter().map(Into::into));
         nodes.sort();
         nodes.dedup();
@@ -31,7 +31,7 @@ impl Site {
     }
 
     /// By when it had certainly happened.
-    pub(crate) fn latest(&self) -> Option<u64> {
+    pub fn latest(&self) -> Option<u64> {
         self.until.or(self.time)
     }
 }

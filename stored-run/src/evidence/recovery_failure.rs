@@ -1,11 +1,11 @@
 //! One way in which a cluster did not recover, and its story: where, since when, after which fault, and with which error.
 
+use crate::groups::{named, preface};
 use partita_history::{FaultEvent, FaultPhase, History, clock, printable};
-use partita_stored_run::groups::{named, preface};
 
 /// What is said of a node that stays behind. A leader catches up with nobody: what it lacks is not coming.
-pub(crate) const LAGS: &str = "has not caught up";
-pub(crate) const LEADS_BEHIND: &str = "leads, but has been behind another node";
+pub const LAGS: &str = "has not caught up";
+pub const LEADS_BEHIND: &str = "leads, but has been behind another node";
 
 /// How many characters of a panic are quoted.
 const PANIC_MAX: usize = 300;
@@ -14,28 +14,28 @@ const LOSSES_MAX: usize = 3;
 
 /// Something that no longer works. Times are on the run's clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
-pub(crate) struct RecoveryFailure {
+pub struct RecoveryFailure {
     /// Empty if it concerns no node in particular.
-    pub(crate) nodes: Vec<String>,
+    pub nodes: Vec<String>,
     /// A clause that "since ..." can follow.
-    pub(crate) what: String,
+    pub what: String,
     /// When it last worked, if that is known.
-    pub(crate) since: Option<u64>,
+    pub since: Option<u64>,
     /// When it was first seen not to work, if that is known.
-    pub(crate) noticed: Option<u64>,
-    pub(crate) error: Option<String>,
+    pub noticed: Option<u64>,
+    pub error: Option<String>,
     /// Whether the node works, and only stays behind the others.
-    pub(crate) is_behind: bool,
+    pub is_behind: bool,
     /// The functions that the nodes don't serve, if that is the failure.
-    pub(crate) functions: Vec<String>,
+    pub functions: Vec<String>,
     /// The Raft group, if it has a name, and then the others with such a failure.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) groups: Vec<String>,
+    pub groups: Vec<String>,
 }
 
 impl RecoveryFailure {
     /// A failure of which only this is known.
-    pub(crate) fn new(what: String) -> Self {
+    pub fn new(what: String) -> Self {
         RecoveryFailure {
             what,
             ..Self::default()
@@ -43,7 +43,7 @@ impl RecoveryFailure {
     }
 
     /// Suppressions may go by it, so it does not depend on who leads.
-    pub(crate) fn name(&self) -> String {
+    pub fn name(&self) -> String {
         match &self.nodes[..] {
             [node] if self.is_behind => format!("{node} {LAGS}"),
             _ => self.what.clone(),
@@ -51,7 +51,7 @@ impl RecoveryFailure {
     }
 
     /// Adds the last panic in this end of its node's log. A Rust program may live on without the thread that did its work.
-    pub(crate) fn add_panic(&mut self, log: &str) {
+    pub fn add_panic(&mut self, log: &str) {
         let Some(thread) = log.lines().rfind(|line| line.contains(" panicked at ")) else {
             return;
         };
@@ -62,7 +62,7 @@ impl RecoveryFailure {
     }
 
     /// The story, as a clause.
-    pub(crate) fn describe(&self, history: &History) -> String {
+    pub fn describe(&self, history: &History) -> String {
         let mut text = preface(&self.groups) + &self.what;
         let suspect = self.suspect(history);
         // The last sign of life is often a little older than the fault.
@@ -112,7 +112,7 @@ impl RecoveryFailure {
 
 /// What these nodes (all, if there are none) lost under the last fault that cut their power and began by this time: clauses that
 /// each begin with a semicolon. Empty if that was nothing. `named` is a fault that the reader was just told of.
-pub(crate) fn last_losses<'h>(
+pub fn last_losses<'h>(
     history: &'h History,
     nodes: &[String],
     by: u64,

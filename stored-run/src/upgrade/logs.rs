@@ -3,12 +3,12 @@
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
-use super::log_reader::LogReader;
 use crate::node_record::{Event, NodeRecord};
+use crate::timeline::LogReader;
 use crate::{Run, log_times};
 
 /// Reads each log that the run itself has not read into its record.
-pub(super) fn fill_in(record: &mut NodeRecord, run: &Run) {
+pub(crate) fn fill_in(record: &mut NodeRecord, run: &Run) {
     let Some(zero_us) = run.summary.time_zero_us else {
         return;
     };

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 /// Why the load ended: `ended` in `verdict.json`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "String", into = "&str")]
-pub(crate) enum EndReason {
+pub enum EndReason {
     /// The load has not ended, or the stored name is unknown.
     #[default]
     Unknown,
@@ -33,7 +33,7 @@ impl EndReason {
         Self::Completed,
     ];
 
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Unknown => "",
             Self::TimeLimit => "time limit",
@@ -54,7 +54,7 @@ impl From<String> for EndReason {
 /// What a check looks at: `checker` in `verdict.json`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "String", into = "&str")]
-pub(crate) enum CheckKind {
+pub enum CheckKind {
     /// Any check that the harness treats like all others, such as that of transactions.
     #[default]
     Other,
@@ -111,7 +111,7 @@ pub(crate) enum CheckKind {
 }
 
 impl CheckKind {
-    pub(crate) const ALL: [Self; 30] = [
+    pub const ALL: [Self; 30] = [
         Self::Linearizability,
         Self::Answers,
         Self::Values,
@@ -144,7 +144,7 @@ impl CheckKind {
         Self::Groups,
     ];
 
-    pub(crate) fn name(self) -> &'static str {
+    pub fn name(self) -> &'static str {
         match self {
             Self::Other => "",
             Self::Linearizability => "linearizability",
@@ -181,7 +181,7 @@ impl CheckKind {
     }
 
     /// The kind of a stored result.
-    pub(crate) fn of(check: &Analysis) -> Self {
+    pub fn of(check: &Analysis) -> Self {
         // A program's own check is also its model, and may have any name.
         match check.checker == check.model {
             true => Self::Other,
@@ -190,12 +190,12 @@ impl CheckKind {
     }
 
     /// Whether it looks at what clients saw, and not at the nodes.
-    pub(crate) fn is_of_history(self) -> bool {
+    pub fn is_of_history(self) -> bool {
         matches!(self, Self::Linearizability | Self::Other)
     }
 
     /// The name of the violation that this check finds in the cluster, whatever values clients saw.
-    pub(crate) fn node_violation(self) -> Option<&'static str> {
+    pub fn node_violation(self) -> Option<&'static str> {
         match self {
             Self::Replicas => Some("replicas disagree"),
             Self::Members => Some("member lists disagree"),
@@ -212,7 +212,7 @@ impl CheckKind {
     }
 
     /// Whether `name` is the [`node_violation`](Self::node_violation) of some check.
-    pub(crate) fn is_node_violation(name: &str) -> bool {
+    pub fn is_node_violation(name: &str) -> bool {
         Self::ALL.iter().any(|kind| kind.node_violation() == Some(name))
     }
 }

@@ -1,0 +1,71 @@
+//! Writes the files of a run. A reader sees either what was there before, or all that is new.
+
+use std::fs::{self, File};
+use std::path::Path;
+use std::sync::{Mutex, PoisonError};
+
+use partita_checker::findings::Findings;
+use serde::Serialize;
+
+use crate::evidence::Evidence;
+use crate::findings::StoredFindings;
+use crate::manifest::{VERSION, seal};
+use crate::secrets::Secrets;
+use crate::{LoadError, RunFile, Summary, open};
+
+impl RunFile {
+    /// Creates it, for a writer that adds to it while the run goes on.
+    pub fn create(self, run: &Path) -> Result<File, LoadError> {
+        File::create_new(self.of(run)).map_err(LoadError::unwritable(&self.of(run)))
+    }
+
+    pub fn write(self, run: &Path, contents: impl AsRef<[u8]>) -> Result<(), LoadError> {
+        let (unfinished, path) = (run.join(format!(".{}", self.name())), self.of(run));
+        let written = fs::write(&unfinished, contents).and_then(|()| fs::rename(&unfinished, &path));
+        written.map_err(LoadError::unwritable(&path))
+    }
+
+    pub fn write_json(self, run: &Path, data: &impl Serialize) -> Result<(), LoadError> {
+        self.write_encoded(run, serde_json::to_vec(data))
+    }
+
+    /// For a file that people read too.
+    pub fn write_pretty(self, run: &Path, data: &impl Serialize) -> Result<(), LoadError> {
+        self.write_encoded(run, serde_json::to_vec_pretty(data))
+    }
+
+    fn write_encoded(self, run: &Path, json: serde_json::Result<Vec<u8>>) -> Result<(), LoadError> {
+        let json = json.map_err(|error| LoadError::unwritable(&self.of(run))(error.into()))?;
+        self.write(run, json)
+    }
+}
+
+pub fn write_verdict(run: &Path, summary: &Summary) -> Result<(), LoadError> {
+    RunFile::Verdict.write_pretty(run, summary)
+}
+
+pub fn write_findings(run: &Path, findings: &[Findings]) -> Result<(), LoadError> {
+    RunFile::Findings.write_json(run, &StoredFindings::of(findings))
+}
+
+impl Evidence {
+    /// Stores it, and lists the run's files as they are now. It quotes logs and errors, so the run's secrets are hidden in it.
+    pub fn write(mut self, run: &Path) -> Result<(), LoadError> {
+        if !RunFile::Manifest.is_in(run) {
+            // Evidence of this version without a manifest would be a damaged run.
+            seal(run)?;
+        }
+        self.format = VERSION;
+        Secrets::given(run).hide_in(&mut self);
+        RunFile::Evidence.write_json(run, &self)?;
+        seal(run)
+    }
+
+    /// Changes the stored evidence at once, so that even a run that is killed has what it saw. Returns the new evidence.
+    pub fn amend(run: &Path, change: impl FnOnce(Evidence) -> Evidence) -> Result<Evidence, LoadError> {
+        static TURN: Mutex<()> = Mutex::new(());
+        let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+        let changed = change(open(run)?.evidence);
+        changed.clone().write(run).map(|()| changed)
+    }
+}
