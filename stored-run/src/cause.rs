@@ -10,7 +10,7 @@ use crate::hit::Hit;
 use crate::{Run, RunFile, read_json, read_records, resources, traffic};
 
 /// What `shrink` and `hunt` leave in the directory of the original run.
-pub const SMALL_PLAN: &str = "small-plan.toml";
+pub const SMALL_PLAN: &str = RunFile::SmallPlan.name();
 /// What stands for all clients among the names of nodes.
 pub const CLIENTS: &str = "clients";
 

@@ -28,6 +28,7 @@ pub mod node_record;
 mod open;
 mod outcome;
 mod read;
+mod remove;
 pub mod resources;
 mod run_file;
 pub mod secrets;
@@ -49,6 +50,9 @@ pub use manifest::{VERSION, seal};
 pub use open::{StoredRun, history, looks_like_run, open, verdict};
 pub use outcome::{CheckOutcome, CheckResults, Gap, Held};
 pub use read::{read_json, read_records};
+pub use remove::{
+    DYING, foreign_entry, is_run, killed, remove, remove_from_nodes, remove_scratch, remove_unfinished,
+};
 pub use run_file::{NODE_LOG, NODES, RunFile, node_directory, node_log};
 pub use site::Site;
 pub use summary::*;

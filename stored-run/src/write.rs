@@ -15,8 +15,8 @@ use crate::{LoadError, RunFile, Summary, open};
 
 impl RunFile {
     /// Creates it, for a writer that adds to it while the run goes on.
-    pub fn create(self, run: &Path) -> Result<File, LoadError> {
-        File::create_new(self.of(run)).map_err(LoadError::unwritable(&self.of(run)))
+    pub fn create(self, run: &Path) -> std::io::Result<File> {
+        File::create_new(self.of(run))
     }
 
     pub fn write(self, run: &Path, contents: impl AsRef<[u8]>) -> Result<(), LoadError> {

@@ -15,7 +15,7 @@ pub(crate) mod input;
 mod likely_slips;
 mod of_run;
 mod restore_maelstrom_polls;
-pub(crate) mod run_settings;
+mod run_settings;
 mod unread_columns;
 
 use std::path::Path;
@@ -23,6 +23,7 @@ use std::time::{Duration, Instant};
 
 use choose_model::Interpretation;
 use of_run::Results;
+pub(crate) use of_run::judge_as_it_was;
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Engine, Finding, FindingKind, ObjectLevel, Verdict, Witness};
 use partita_history::format::unread;

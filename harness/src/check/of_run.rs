@@ -1,11 +1,13 @@
 //! Has the [judge](crate::judge) read a stored run, and puts its verdict into the form of `check`.
 
 use partita_checker::findings::Findings;
-use partita_checker::{Analysis, Verdict, Witness};
+use partita_checker::{Analysis, Model, Verdict, Witness};
 use partita_history::History;
 use partita_stored_run::secrets::Secrets;
 use partita_stored_run::{CheckKind, OUTAGE, StoredRun, WARNINGS};
 
+use super::run_settings::RunSettings;
+use crate::judge::Judgement;
 use crate::judge::history::Checkers;
 
 /// The results of all checks of a file or a run.
@@ -53,4 +55,22 @@ pub(super) fn judge(run: &StoredRun, history: &History, checkers: &Checkers<'_>)
         notes,
         weaknesses,
     })
+}
+
+/// Judges a run with the models and the limits that it had; `None` unless this program has all those models. It runs no script.
+pub(crate) fn judge_as_it_was(run: &StoredRun, history: &History) -> Option<anyhow::Result<Judgement>> {
+    let (settings, mut checking) = (RunSettings::of(run), run.evidence.expected.checking.clone());
+    let models = Option::<Vec<_>>::from_iter(settings.checks.iter().map(|it| Model::by_name(it)))?;
+    checking.consistency = settings.consistency.unwrap_or_default();
+    if checking.time.is_zero() {
+        (checking.time, checking.memory_bytes) = (super::TIME, super::MEMORY_BYTES);
+    }
+    let checkers = Checkers {
+        models: Some(models).filter(|it| !it.is_empty())?,
+        options: checking.options(),
+        time: checking.time,
+        wants_findings: true,
+        ends_explanation: &|took| took >= checking.time,
+    };
+    Some(crate::judge::judge(run, history, &checkers, |_| {}))
 }

@@ -6,7 +6,6 @@ use std::path::Path;
 
 use partita_checker::Model;
 use partita_checker::transactions::Level;
-use partita_stored_run::evidence::expected::Checking;
 use partita_stored_run::{RunFile, StoredRun};
 use partita_workloads::ordered_map::has_test_cases;
 use serde::Deserialize;
@@ -49,17 +48,6 @@ fn is_on_other_objects(run: &Path) -> bool {
     events
         .find_map(|event| Some(event.get("key")?.to_string()))
         .is_some_and(|key| key.contains('/'))
-}
-
-/// The models that checked a run, and their settings; `None` unless this program has them all.
-pub(crate) fn checking(run: &StoredRun) -> Option<(Vec<&'static Model>, Checking)> {
-    let (settings, mut checking) = (RunSettings::of(run), run.evidence.expected.checking.clone());
-    let models = Option::<Vec<_>>::from_iter(settings.checks.iter().map(|it| Model::by_name(it)))?;
-    checking.consistency = settings.consistency.unwrap_or_default();
-    if checking.time.is_zero() {
-        (checking.time, checking.memory_bytes) = (super::TIME, super::MEMORY_BYTES);
-    }
-    (!models.is_empty()).then_some((models, checking))
 }
 
 impl RunSettings {

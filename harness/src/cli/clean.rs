@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use partita_checker::Verdict;
 use partita_nemesis::clean::Removed;
-use partita_stored_run::RunFile;
 
 use super::{Failure, print, say, units};
+use crate::check::judge_as_it_was;
+use crate::os::own_executable::quoted_path;
 use crate::run::directory;
-use crate::run::directory::retention::Retention;
+use crate::run::directory::retention::{Fate, Retention};
 
 /// Arguments of `clean`.
 #[derive(clap::Args)]
@@ -25,25 +26,41 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let removed = partita_nemesis::clean::clean();
     let groups = partita_nemesis::clean::clean_groups();
     print(&summary_text(&removed, &groups));
-    for run in directory::killed(&arguments.runs_dir) {
-        directory::remove_data(&run).with_context(|| format!("`{}` can't be cleaned", run.display()))?;
+    let killed = partita_stored_run::killed(&arguments.runs_dir);
+    for run in &killed {
+        let shown = quoted_path(run);
+        let done = if has_no_violation(run) {
+            directory::remove_data(run).with_context(|| format!("`{}` can't be cleaned", run.display()))?;
+            "removed its nodes' data"
+        } else {
+            "kept its nodes' data, since it may have a violation"
+        };
         print(&format!(
-            "{} was killed before it had a verdict; removed its nodes' data; `partita check {}` checks what it recorded\n",
-            run.display(),
-            RunFile::History.of(&run).display()
+            "{shown} was killed before it had a verdict; {done}; `partita check {shown}` checks what it recorded\n"
         ));
     }
-    if arguments.runs_dir.is_dir() {
-        remove_old(&arguments.keep, &arguments.runs_dir, None)?;
+    let has_old = arguments.runs_dir.is_dir() && remove_old(&arguments.keep, &arguments.runs_dir, None)?;
+    if removed.is_empty() && groups.is_empty() && killed.is_empty() && !has_old {
+        print("nothing to clean up\n");
     }
     Ok(Verdict::Valid)
 }
 
+/// Whether the judge finds nothing wrong in what a killed run has recorded.
+fn has_no_violation(run: &Path) -> bool {
+    let judged = || {
+        let stored = partita_stored_run::open(run).ok()?;
+        let Some(history) = stored.history(&mut Vec::new()).ok()?.filter(|it| !it.is_empty()) else {
+            return Some(stored.evidence.exits.crashes.is_empty());
+        };
+        let verdict = judge_as_it_was(&stored, &history)?.ok()?.summary.verdict;
+        Some([Verdict::Valid, Verdict::NotExercised].contains(&verdict))
+    };
+    judged().unwrap_or(false)
+}
+
 /// What was removed.
 fn summary_text(processes: &[Removed], groups: &[PathBuf]) -> String {
-    if processes.is_empty() && groups.is_empty() {
-        return "nothing to clean up\n".into();
-    }
     let processes = processes.iter().map(|process| {
         format!(
             "killed process {} of run {}: {}\n",
@@ -56,19 +73,22 @@ fn summary_text(processes: &[Removed], groups: &[PathBuf]) -> String {
     processes.chain(groups).collect()
 }
 
-/// Removes old runs and matrix runs, and prints their names.
-pub(super) fn remove_old(keep: &Retention, directory: &Path, own: Option<&Path>) -> anyhow::Result<()> {
-    let removed = keep
+/// Removes old runs and matrix runs, and prints their names. Returns whether there were any.
+pub(super) fn remove_old(keep: &Retention, directory: &Path, own: Option<&Path>) -> anyhow::Result<bool> {
+    let fates = keep
         .remove_old(directory, own)
         .with_context(|| format!("`{}` can't be cleaned", directory.display()))?;
-    for it in &removed {
-        say(&format!(
-            "removed {} ({})",
-            it.path.display(),
-            units::size(it.bytes)
-        ));
+    for (path, fate) in &fates {
+        say(&match fate {
+            Fate::Removed { bytes } => format!("removed {} ({})", path.display(), units::size(*bytes)),
+            Fate::Holds(it) => format!(
+                "kept {}, since Partita has not made {}",
+                path.display(),
+                it.display()
+            ),
+        });
     }
-    Ok(())
+    Ok(!fates.is_empty())
 }
 
 #[cfg(test)]
@@ -83,6 +103,6 @@ mod tests {
             run: "20261121T020000Z-raft-7".into(),
         };
         let group = PathBuf::from("/sys/fs/cgroup/partita-7");
-        insta::assert_snapshot!(summary_text(&[], &[]) + &summary_text(&[process], &[group]));
+        insta::assert_snapshot!(summary_text(&[process], &[group]));
     }
 }

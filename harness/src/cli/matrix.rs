@@ -207,7 +207,7 @@ fn remove_others(arguments: &Arguments, dir: &MatrixDir) -> anyhow::Result<()> {
     let directory =
         std::path::absolute(&dir.directory).context("can't resolve the path of the matrix run")?;
     match directory.parent() {
-        Some(matrix_runs) => remove_old(&arguments.keep, matrix_runs, Some(&directory)),
+        Some(matrix_runs) => remove_old(&arguments.keep, matrix_runs, Some(&directory)).map(drop),
         None => Ok(()),
     }
 }

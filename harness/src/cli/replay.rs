@@ -72,7 +72,7 @@ fn stop_at(arguments: &Arguments, until: Until) -> Result<Verdict, Failure> {
     for text in &stopped.state {
         print(&format!("{}\n", printable(text)));
     }
-    let nodes = stopped.run_dir.join("nodes");
+    let nodes = stopped.run_dir.join(partita_stored_run::NODES);
     print(&format!(
         "stopped at {until}; each node's log and files so far are in {}\n",
         nodes.display()

@@ -10,8 +10,6 @@ use partita_stored_run::secrets::Secrets;
 use partita_stored_run::{LoadError, Run};
 
 use super::{Failure, print};
-use crate::judge;
-use crate::judge::history::Checkers;
 use crate::os::output::{Kind, Output};
 use crate::verdict::failure::usage;
 
@@ -67,20 +65,11 @@ fn with_judgement(mut run: Run) -> anyhow::Result<Run> {
         return Ok(run);
     }
     let stored = partita_stored_run::open(&run.directory)?;
-    let Some((models, checking)) = crate::check::run_settings::checking(&stored) else {
-        return Ok(run);
-    };
-    let checkers = Checkers {
-        models,
-        options: checking.options(),
-        time: checking.time,
-        wants_findings: true,
-        ends_explanation: &|took| took >= checking.time,
-    };
-    let judgement = match judge::judge(&stored, &run.history, &checkers, |_| {}) {
-        // The report still shows what such a run has recorded.
-        Err(_) if run.judged || stored.evidence.extent != Extent::Whole => return Ok(run),
-        judgement => judgement?,
+    let judgement = match crate::check::judge_as_it_was(&stored, &run.history) {
+        Some(judgement) if !run.judged && stored.evidence.extent == Extent::Whole => judgement?,
+        Some(Ok(judgement)) => judgement,
+        // The report still shows what the run has recorded.
+        _ => return Ok(run),
     };
     let summary = &judgement.summary;
     if !run.judged && stored.evidence.extent == Extent::Whole {

@@ -89,7 +89,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         ));
     }
     // The directory of a simulated run contains a scenario. It is a single JSON object, which no history is.
-    let in_run = what.join("scenario.json");
+    let in_run = RunFile::Scenario.of(what);
     match scenario_file::read(if in_run.is_file() { &in_run } else { what }) {
         Ok(scenario) => of_scenario(arguments, scenario),
         Err(_) => of_history(arguments).map_err(Failure::on_one_line),
@@ -507,7 +507,7 @@ pub(super) mod tests {
     fn a_plan_that_is_no_smaller_is_not_called_so() {
         let before = plan("partition");
         let same = shrunk(before.clone(), 0, 0);
-        let text = text_of_run(&same, &before, Path::new("small-plan.toml"));
+        let text = text_of_run(&same, &before, Path::new(RunFile::SmallPlan.name()));
         assert!(text.starts_with("not smaller: 15 of 15 faults"), "{text}");
         assert!(
             text.ends_with("it failed once, and was not run again\n"),

@@ -123,7 +123,9 @@ fn most_frequent<'a>(errors: impl Iterator<Item = &'a str>) -> Option<String> {
 
 /// The end of the client programs' standard error, from the node where it was last written to.
 pub(crate) fn client_stderr(run: &Path) -> Option<String> {
-    let nodes = std::fs::read_dir(run.join("nodes")).ok()?.flatten();
+    let nodes = std::fs::read_dir(run.join(partita_stored_run::NODES))
+        .ok()?
+        .flatten();
     let logs = nodes.filter_map(|node| {
         let log = File::open(node.path().join("clients.log")).ok()?;
         let about = log.metadata().ok().filter(|about| about.len() > 0)?;

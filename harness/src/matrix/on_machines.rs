@@ -108,7 +108,8 @@ pub(crate) fn run(
         .with_context(|| format!("the shards in `{}` were not merged", folder.display()))?;
     // A shard that was lost may have sent a failed run, but not the result that names it.
     if merged.matrix.merged.missing().is_none() {
-        files::remove(&folder).with_context(|| format!("`{}` can't be removed", folder.display()))?;
+        partita_stored_run::remove_scratch(&folder)
+            .with_context(|| format!("`{}` can't be removed", folder.display()))?;
     }
     Ok(merged)
 }

@@ -2,17 +2,14 @@
 
 use std::io::{BufRead as _, BufReader, Read as _, Seek as _};
 use std::ops::Range;
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use anyhow::{Context, anyhow};
+use partita_stored_run::RunFile;
 use serde::de::DeserializeOwned;
 use sha2::{Digest as _, Sha256};
-
-/// How long a killed process may take to exit. Until then it may create files, and it holds its locks.
-pub(crate) const DYING: Duration = Duration::from_secs(2);
 
 /// The file that makes a directory a hunt. `serve` needs to know it where hunts can't run.
 pub(crate) const HUNT: &str = "corpus.json";
@@ -20,7 +17,7 @@ pub(crate) const HUNT: &str = "corpus.json";
 pub(crate) const SHRINKING: &str = "shrinking";
 
 /// The crash points that a run, or the shards of a hunt, have seen and visited.
-pub(crate) const CRASH_POINTS: &str = "crash-points.json";
+pub(crate) const CRASH_POINTS: &str = RunFile::CrashPoints.name();
 
 /// The folder that marks a run of `maelstrom test`, for the same reason.
 pub(crate) const NODE_LOGS: &str = "node-logs";
@@ -127,43 +124,6 @@ pub(crate) fn point(folder: &Path, link: &str, target: &Path) -> io::Result<()> 
     let _ = fs::remove_file(&new);
     std::os::unix::fs::symlink(target, &new)?;
     fs::rename(&new, folder.join(link))
-}
-
-/// Removes a file or a directory tree. Links are not followed.
-///
-/// # Errors
-/// When something can't be removed.
-pub(crate) fn remove(path: &Path) -> io::Result<()> {
-    let deadline = Instant::now() + DYING;
-    let mut is_unlocked = false;
-    loop {
-        let removed = match fs::symlink_metadata(path) {
-            Ok(found) if found.is_dir() => fs::remove_dir_all(path),
-            found => found.and_then(|_| fs::remove_file(path)),
-        };
-        let Err(error) = removed else { return Ok(()) };
-        match error.kind() {
-            io::ErrorKind::NotFound => return Ok(()),
-            // A node that is just being killed may still make a file.
-            io::ErrorKind::DirectoryNotEmpty if Instant::now() < deadline => {}
-            io::ErrorKind::PermissionDenied if !is_unlocked => {
-                unlock(path);
-                is_unlocked = true;
-            }
-            _ => return Err(error),
-        }
-    }
-}
-
-/// Makes a directory tree writable, as far as we own it: some systems make their snapshots read-only.
-fn unlock(directory: &Path) {
-    if fs::symlink_metadata(directory).is_ok_and(|found| found.is_dir()) {
-        // The caller reports what can't be removed.
-        let _ = fs::set_permissions(directory, fs::Permissions::from_mode(0o700));
-        for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
-            unlock(&entry.path());
-        }
-    }
 }
 
 /// The size of a directory tree in bytes, without the holes of sparse files. Links are not followed, and unreadable entries

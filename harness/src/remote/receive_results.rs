@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use partita_nemesis::shard_connection::{Launcher, RemoteShard};
+use partita_stored_run::RunFile;
 use tar::{Archive, EntryType};
 
 use super::send_results::Request;
@@ -54,6 +55,7 @@ pub(super) fn receive(
 
 fn store(output: impl Read, shard: u64, directory: &Path, report: Report<'_>) -> anyhow::Result<()> {
     let mut archive = Archive::new(output);
+    let mut arrived = Vec::new();
     for entry in archive.entries()? {
         let mut entry = entry?;
         let name = entry.path()?.into_owned();
@@ -67,7 +69,14 @@ fn store(output: impl Read, shard: u64, directory: &Path, report: Report<'_>) ->
         if name.starts_with("runs") {
             // This refuses paths that lead elsewhere.
             entry.unpack_in(directory)?;
+            if name.ends_with(RunFile::Manifest.name()) {
+                arrived.extend(name.parent().map(|it| directory.join(it)));
+            }
             continue;
+        }
+        // The runs before this file are whole, but their plans have other paths than in the shard.
+        for run in arrived.drain(..).filter(|it| partita_stored_run::is_run(it)) {
+            partita_stored_run::seal(&run)?;
         }
         // These files appear whole or not at all, as in the shard.
         let size = entry.size();

@@ -75,7 +75,7 @@ pub(crate) fn main(Arguments { directory }: &Arguments) -> anyhow::Result<()> {
                 .kill()
                 .and_then(|()| child.wait())
                 .context("can't end the shard")?;
-            files::remove(directory)
+            partita_stored_run::remove_scratch(directory)
                 .with_context(|| format!("`{}` can't be removed", directory.display()))?;
             sent
         }

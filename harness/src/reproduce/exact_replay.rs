@@ -1,7 +1,7 @@
 //! Finds out whether two runs in virtual time were the same, and if not, where they part.
 
 use std::fmt;
-use std::fs::{self, File};
+use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -14,11 +14,11 @@ use partita_targets::{MESSAGES, RecordedMessage};
 
 use crate::judge::violations;
 use crate::plan::{Plan, RunRequest};
-use crate::run::directory::node_directory;
 use crate::run::job::{Job, Source};
 use crate::run::subprocess;
 use crate::run::virtual_time::environment::Environment;
 use crate::run::virtual_time::timed_logs::{self, LogLine};
+use partita_stored_run::node_directory;
 
 /// The fact that says what a second run has shown.
 pub(crate) const FACT: &str = "second run";
@@ -113,7 +113,7 @@ pub(super) fn run_in_real_time(
             )
         }
         Ok((outcome, _)) => {
-            let _ = fs::remove_dir_all(&folder);
+            let _ = partita_stored_run::remove_scratch(&folder);
             format!(
                 "one run with the same schedule did not fail, but was {}. The violation may need a rare order of events; or it may \
                  depend on virtual time, whose sockets are not the kernel's",
@@ -145,7 +145,7 @@ pub(super) fn run_again(run: &Path, plan: &Plan, is_cancelled: &dyn Fn() -> bool
         let second = again()?;
         let Some(first_difference) = parting(run, &second)? else {
             // It has nothing that the first lacks.
-            let _ = fs::remove_dir_all(&folder);
+            let _ = partita_stored_run::remove_scratch(&folder);
             return Ok(format!("repeats exactly: {}", what_was_compared(run, plan)));
         };
         // The first run may have left a file behind. Only a third can tell whether that is the cause.
@@ -291,7 +291,11 @@ pub(crate) fn event(record: &RecordedMessage) -> String {
 
 /// The history of a run, which is packed once the run has its report.
 pub(crate) fn history(run: &Path) -> anyhow::Result<Box<dyn BufRead>> {
-    let file = File::open(RunFile::History.of(run)).or_else(|_| File::open(run.join("history.jsonl.gz")));
+    let file = File::open(
+        RunFile::History
+            .find(run)
+            .unwrap_or_else(|| RunFile::History.of(run)),
+    );
     let lines = file.and_then(|file| partita_history::format::decompressed(BufReader::new(file)));
     lines.with_context(|| format!("can't read the history of `{}`", run.display()))
 }

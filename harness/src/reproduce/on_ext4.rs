@@ -1,6 +1,5 @@
 //! Finds out whether a violation on strict disks shows under the rules of ext4 too.
 
-use std::fs;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -64,7 +63,7 @@ fn try_it(run: &Path, is_cancelled: &dyn Fn() -> bool) -> anyhow::Result<String>
                 "the rules of ext4 show {what}; see the folder {FOLDER} of this run"
             ));
         }
-        let _ = fs::remove_dir_all(&folder);
+        let _ = partita_stored_run::remove_scratch(&folder);
         runs += 1;
         passes += u64::from(outcome.verdict == Verdict::Valid);
     }

@@ -6,7 +6,6 @@ use anyhow::Context;
 use partita_checker::Verdict;
 use partita_stored_run::{RunFile, Summary};
 
-use crate::os::files;
 use crate::os::own_executable::quoted;
 use crate::plan::{Plan, RunRequest};
 use crate::reproduce::confirmation::failed_start;
@@ -26,11 +25,9 @@ pub(crate) struct Original {
 impl Original {
     /// The result of a run; none if it was killed before it had a verdict.
     pub(crate) fn read(run: &Path) -> anyhow::Result<Option<Original>> {
-        let path = RunFile::Verdict.of(run);
-        if path.try_exists().is_ok_and(|exists| !exists) {
+        let Some(Summary { verdict, checks, .. }) = partita_stored_run::open(run)?.verdict else {
             return Ok(None);
-        }
-        let Summary { verdict, checks, .. } = files::read_json(&path)?;
+        };
         let anomalies = checks.into_iter().flat_map(|check| check.anomalies);
         let mut anomalies: Vec<_> = anomalies.map(|anomaly| anomaly.name).collect();
         anomalies.sort();
@@ -69,7 +66,7 @@ pub(crate) fn replay(
     // `latest` will soon point to another run.
     let run = run.canonicalize().with_context(|| format!("`{}`", run.display()));
     let run = run.map_err(Failure::Usage)?;
-    let scenario = run.join("scenario.json");
+    let scenario = RunFile::Scenario.of(&run);
     if scenario.is_file() {
         return Err(usage!(
             "`{}` is a simulated run; `partita simulate PROTOCOL --scenario {}` repeats it exactly",

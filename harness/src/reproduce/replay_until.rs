@@ -71,7 +71,7 @@ pub(crate) fn replay_until(run: &Path, until: Until, runs_dir: &Path) -> Result<
         return Err(anyhow::anyhow!(outcome.summary.reason).into());
     }
     if outcome.end_reason() != EndReason::Interrupted {
-        let nodes = outcome.run_dir.join("nodes");
+        let nodes = outcome.run_dir.join(partita_stored_run::NODES);
         return Err(usage!(
             "the run ends before {until}; its logs are in {}",
             nodes.display()

@@ -175,12 +175,12 @@ impl Trial {
 
     /// The trial replaces all that `folder` holds.
     pub(crate) fn run(self, plan: &Plan, folder: &Path, is_cancelled: &dyn Fn() -> bool) -> Ending {
-        let _ = files::remove(folder);
+        let _ = partita_stored_run::remove_scratch(folder);
         let ending = self
             .attempt(plan, folder, is_cancelled)
             .unwrap_or_else(|it| Ending::Open(format!("{it:#}")));
         if matches!(ending, Ending::Passed(_)) || is_cancelled() {
-            let _ = files::remove(folder);
+            let _ = partita_stored_run::remove_scratch(folder);
         }
         ending
     }

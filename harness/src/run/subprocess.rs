@@ -14,7 +14,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use partita_checker::{Anomaly, Verdict};
 use partita_kernel::child::Parent;
-use partita_stored_run::{CheckKind, EndReason, RunFile, Summary};
+use partita_stored_run::{CheckKind, EndReason, Summary};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -368,7 +368,7 @@ mod tests {
         let mut build = Command::new("sh");
         build.args(["-c", r#"echo "{\"verdict\": \"valid\", \"run_dir\": \"$4\"}""#]);
         let error = run_program(build, &["run".into()], OVERHEAD, runs.path()).unwrap_err();
-        let file = RunFile::Verdict.of(runs.path());
+        let file = partita_stored_run::RunFile::Verdict.of(runs.path());
         assert!(format!("{error:#}").contains(file.to_str().unwrap()), "{error:#}");
     }
 

@@ -128,7 +128,7 @@ impl NodeSearch<'_> {
                 kept => kept,
             }
         });
-        let _ = fs::remove_dir_all(&scratch);
+        let _ = partita_stored_run::remove_scratch(&scratch);
         kept.map(|()| totals)
     }
 
@@ -145,7 +145,7 @@ impl NodeSearch<'_> {
             &outcome.run_dir,
             files::read(&RunFile::Plan.of(&outcome.run_dir))?,
         );
-        fs::remove_dir_all(run).with_context(|| format!("can't remove `{}`", run.display()))?;
+        partita_stored_run::remove(run).with_context(|| format!("can't remove `{}`", run.display()))?;
         Ok(Tried { outcome, plan })
     }
 

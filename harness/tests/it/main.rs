@@ -20,6 +20,7 @@ mod control;
 mod control_characters;
 mod controller_killed;
 mod crash_states;
+mod damaged_runs;
 mod defects;
 mod definitions;
 mod disk_rules;

@@ -59,7 +59,7 @@ const LEFT_OUT: [&str; 16] = [
     "shared",
 ];
 
-fn stored(name: &str) -> PathBuf {
+pub(crate) fn stored(name: &str) -> PathBuf {
     root().join("harness/tests/stored").join(name)
 }
 
@@ -95,10 +95,15 @@ fn for_each_case(test: impl Fn(&str, &Case) + Sync) {
 }
 
 /// A folder with this stored run in `run`.
-fn unpacked(archive: &Path) -> Folder {
+pub(crate) fn unpacked(archive: &Path) -> Folder {
     let home = Folder::new();
     let mut archive = tar::Archive::new(GzDecoder::new(File::open(archive).unwrap()));
-    archive.unpack(home.path().join("run")).unwrap();
+    let run = home.path().join("run");
+    archive.unpack(&run).unwrap();
+    if RunFile::Manifest.is_in(&run) {
+        // Its paths were replaced when it was packed.
+        partita_stored_run::seal(&run).unwrap();
+    }
     home
 }
 
@@ -299,23 +304,46 @@ fn each_stored_run_and_snapshot_has_its_case() {
     }
 }
 
-#[test]
-fn runs_of_earlier_releases_keep_their_verdicts() {
+/// The archives of the single runs of earlier releases.
+pub(crate) fn earlier_runs() -> Vec<PathBuf> {
     let within = |folder: PathBuf| fs::read_dir(folder).unwrap().map(|it| it.unwrap().path());
-    let is_run = |it: &PathBuf| !it.ends_with("hunt.tar.gz") && !it.ends_with("matrix.tar.gz");
-    for archive in within(stored("earlier")).flat_map(within).filter(is_run) {
-        let home = unpacked(&archive);
+    let mut all = Vec::from_iter(within(stored("earlier")).flat_map(within));
+    all.retain(|it| !it.ends_with("hunt.tar.gz") && !it.ends_with("matrix.tar.gz"));
+    all.sort();
+    all
+}
+
+/// The finding at which the page of this run opens.
+pub(crate) fn main_finding(run: &Path) -> Value {
+    let page = fs::read_to_string(RunFile::Report.of(run)).unwrap();
+    let (_, rest) = page.split_once(r#""findings":"#).unwrap();
+    let mut values = serde_json::Deserializer::from_str(rest).into_iter::<Vec<Value>>();
+    let findings = values.next().unwrap().unwrap();
+    findings
+        .into_iter()
+        .find(|it| it["is_main"] == true)
+        .unwrap_or_default()
+}
+
+#[test]
+fn runs_of_earlier_releases_keep_their_verdicts_and_open_at_the_violation() {
+    for archive in earlier_runs() {
+        let (home, name) = (unpacked(&archive), archive.display());
         let run = home.path().join("run");
-        let recorded = stored_verdict(&run);
-        assert_check_agrees(&run, partita(&[]));
+        let recorded = RunFile::Verdict.is_in(&run).then(|| stored_verdict(&run));
         let told = transcript(&home, "report");
-        assert!(run.join("report.html").is_file(), "{}: {told}", archive.display());
-        let kept = stored_verdict(&run);
-        assert_eq!(
-            (verdicts(&kept), &kept["reason"]),
-            (verdicts(&recorded), &recorded["reason"]),
-            "{}",
-            archive.display()
-        );
+        assert!(run.join("report.html").is_file(), "{name}: {told}");
+        match &recorded {
+            Some(recorded) => {
+                assert_check_agrees(&run, partita(&[]));
+                assert_eq!(stored_verdict(&run), *recorded, "{name}");
+            }
+            // This run was killed after two nodes had led one term.
+            None => assert!(transcript(&home, "check").contains("INVALID"), "{name}"),
+        }
+        if recorded.is_none_or(|it| it["verdict"] == "invalid") {
+            let finding = main_finding(&run);
+            assert!(finding["moment"].is_number(), "{name}: {finding}");
+        }
     }
 }

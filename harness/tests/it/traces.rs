@@ -73,7 +73,7 @@ fn a_vote_that_is_not_stored_is_a_finding_by_its_invariant_and_check_repeats_it(
         serde_json::from_slice::<Value>(&fs::read(home.path().join(&run).join(name)).unwrap()).unwrap()
     };
     assert_eq!(stored("verdict.json")["ended"], "violation");
-    crate::formats::assert_documented("circumstances.json", &stored("circumstances.json"));
+    crate::formats::assert_documented("verdict.json", &stored("verdict.json"));
     for file in ["", "trace.jsonl.gz"] {
         let again = output(home.path(), &format!("check {}", run.join(file).display()));
         assert!(

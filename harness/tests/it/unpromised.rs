@@ -7,7 +7,6 @@ use std::path::Path;
 use serde_json::{Value, json};
 
 use crate::folder::Folder;
-use crate::formats::assert_documented;
 use crate::support::{has_netns, lacks_python, partita, printed, skip_without, small_turn};
 
 fn said(home: &Path, line: &str) -> (Option<i32>, String) {
@@ -36,6 +35,7 @@ fn checked(model: &str, calls: &Value, circumstances: &Value) -> Option<i32> {
     for (name, text) in [
         ("history.jsonl", &*lines),
         ("circumstances.json", &circumstances.to_string()),
+        ("plan.toml", ""),
         ("once.py", script),
     ] {
         fs::write(home.path().join(name), text).unwrap();
@@ -152,9 +152,6 @@ fn a_run_and_its_check_blame_nobody_for_a_kill_at_a_slow_stop() {
                 (Some(code), code == 2),
                 "{said}"
             );
-        }
-        if let Ok(file) = fs::read(home.path().join("runs/latest/circumstances.json")) {
-            assert_documented("circumstances.json", &serde_json::from_slice(&file).unwrap());
         }
     }
 }

@@ -175,17 +175,14 @@ fn waiting_for_old_requests_after_the_load_is_no_outage() {
             call(0, [100, recovered], "write", "n1"),
             call(1, [1_000, recovered], "write", "n1"),
         ];
-        let directory = tempfile::tempdir().unwrap();
-        let evidence = json!({"load": {"stopped_at": load_ms * 1_000_000_u64}});
-        std::fs::write(directory.path().join("evidence.json"), evidence.to_string()).unwrap();
         let of_today = page(calls.clone(), &[], |run| {
-            (run.directory, run.plan) = (directory.path().into(), Some(String::new()));
-            run.summary.facts.insert(LOAD_ENDED.into(), "0 ms".into());
+            run.evidence.load.stopped_at = Some(load_ms * 1_000_000);
         });
+        let directory = tempfile::tempdir().unwrap();
+        let verdict = json!({"facts": {LOAD_ENDED: format!("{load_ms} ms")}});
+        std::fs::write(directory.path().join("verdict.json"), verdict.to_string()).unwrap();
         let of_earlier_release = page(calls, &[], |run| {
-            run.summary
-                .facts
-                .insert(LOAD_ENDED.into(), format!("{load_ms} ms"));
+            run.evidence = partita_stored_run::open(directory.path()).unwrap().evidence;
         });
         for page in [of_today, of_earlier_release] {
             assert_eq!(

@@ -29,7 +29,7 @@ use crate::{
     NOT_RECOVERED, NOT_SETTLED, RunFile, Summary, TIME_ZERO, log_timestamps, read_json,
 };
 
-const CIRCUMSTANCES: &str = "circumstances.json";
+pub(crate) const CIRCUMSTANCES: &str = "circumstances.json";
 
 /// The members of `circumstances.json` that were seen. The others are the [`Details`] of the verdict.
 #[derive(Default, Deserialize)]

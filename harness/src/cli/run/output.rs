@@ -3,7 +3,6 @@
 use std::cell::RefCell;
 use std::path::Path;
 
-use anyhow::Context;
 use partita_checker::Verdict;
 use partita_history::printable;
 use partita_reports::{Part, Report, Screen};
@@ -11,12 +10,11 @@ use partita_stored_run::Summary;
 
 use super::super::{print, print_painted, say, terminal, units};
 use crate::judge::{broken_clients, remarks};
-use crate::maelstrom::store::{self};
+use crate::maelstrom::store;
 use crate::os::files;
 use crate::os::own_executable::quoted;
 use crate::reproduce::{exact_replay, on_ext4};
 use crate::run::cluster::setup::RunContext;
-use crate::run::directory;
 use crate::run::finish::after_verdict;
 use crate::run::finish::conclusion::Audience;
 use crate::run::progress::OnInterrupt;
@@ -26,7 +24,7 @@ use crate::run::virtual_time::departures;
 pub(super) fn without_verdict(directory: &Path, quiet: bool) -> OnInterrupt {
     let directory = directory.to_owned();
     let at_once = move || {
-        directory::remove_unfinished(&directory);
+        partita_stored_run::remove_unfinished(&directory);
         if !quiet {
             let runs = directory.parent().unwrap_or(&directory);
             let [run, runs] = [&directory, runs].map(|path| quoted(&path.display().to_string()));
@@ -117,7 +115,7 @@ impl Output<'_> {
         let at_once = move || {
             // Files that can't be removed stay, as at the end of any run.
             let _ = after_verdict::tidy_up(&directory, keep_data);
-            directory::remove_unfinished(&directory);
+            partita_stored_run::remove_unfinished(&directory);
             if !quiet {
                 let run = quoted(&directory.display().to_string());
                 say(&format!(

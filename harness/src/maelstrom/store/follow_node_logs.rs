@@ -9,7 +9,7 @@ use partita_targets::{MESSAGES, RecordedMessage};
 
 use crate::os::tail::Tail;
 use crate::run::cluster::setup::RunContext;
-use crate::run::directory::node_directory;
+use partita_stored_run::node_directory;
 
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 
@@ -56,7 +56,10 @@ impl Logs {
                 path: node_directory(&run.directory, node).join(name),
                 tail: None,
             };
-            files.extend(self.log_stderr.then(|| followed("node.log", Some(node.as_str()))));
+            files.extend(
+                self.log_stderr
+                    .then(|| followed(partita_stored_run::NODE_LOG, Some(node.as_str()))),
+            );
             files.extend((self.log_net_send || self.log_net_recv).then(|| followed(MESSAGES, None)));
         }
         if files.is_empty() {

@@ -1,11 +1,11 @@
 //! Writes `history.edn`, with operations in the form that they have in Maelstrom's.
 
-use std::fs::File;
 use std::io::{BufWriter, Write};
 
 use partita_history::format::edn;
 use partita_history::{Event, OpEvent, Value};
 use partita_stored_run::Run;
+use partita_stored_run::RunFile;
 use partita_targets::maelstrom_workloads;
 
 use crate::reproduce::shrink::build_subhistory;
@@ -15,7 +15,7 @@ pub(super) fn write(run: &Run, workload: &str) -> std::io::Result<()> {
         (operation.input.clone(), operation.output.clone())
     });
     let mut faults = run.history.faults.iter().peekable();
-    let mut file = BufWriter::new(File::create(run.directory.join("history.edn"))?);
+    let mut file = BufWriter::new(RunFile::MaelstromHistory.create(&run.directory)?);
     for operation in operations {
         while let Some(fault) = faults.next_if(|fault| fault.index <= operation.index) {
             edn::write(&mut file, &Event::Fault(fault.clone()))?;

@@ -16,6 +16,7 @@ use std::time::SystemTime;
 use anyhow::Context;
 use partita_checker::Verdict;
 use partita_reports::Report;
+use partita_stored_run::RunFile;
 use partita_stored_run::Summary;
 use partita_targets::maelstrom_workloads;
 
@@ -23,9 +24,9 @@ pub(crate) use self::follow_node_logs::Logs;
 use partita_stored_run::CheckKind;
 
 use crate::os::files::{self, NODE_LOGS};
-use crate::run::directory::node_directory;
 use crate::run::finish::after_verdict::Warn;
 use crate::run::finish::message_diagram;
+use partita_stored_run::node_directory;
 
 /// The folder of all runs.
 pub(crate) const FOLDER: &str = "store";
@@ -67,7 +68,7 @@ impl Store {
         let link = || {
             fs::create_dir(run.join(NODE_LOGS))?;
             for node in nodes {
-                let log = node_directory(run, node).join("node.log");
+                let log = node_directory(run, node).join(partita_stored_run::NODE_LOG);
                 let link = run.join(NODE_LOGS).join(format!("{node}.log"));
                 fs::write(&log, "")?;
                 // `grep -r` and `serve` don't follow symbolic links, but some file systems have no others.
@@ -86,13 +87,17 @@ impl Store {
     pub(crate) fn write(&self, run: &Report<'_>, warn: Warn<'_>) -> String {
         let directory = &run.directory;
         let results = results_edn::of(run, &self.workload);
-        warn(files::write(directory, "results.edn", &results.text(usize::MAX)));
+        warn(files::write(
+            directory,
+            RunFile::MaelstromResults.name(),
+            &results.text(usize::MAX),
+        ));
         warn(history_edn::write(run, &self.workload).context("can't write history.edn"));
         let diagram = message_diagram::of_the_start(directory, &run.summary.nodes);
         warn(match diagram.context("can't draw the messages") {
             Ok(Some(diagram)) => files::write(
                 directory,
-                "messages.svg",
+                RunFile::MaelstromMessages.name(),
                 &partita_reports::sequence::svg(&diagram),
             ),
             none => none.map(drop),

@@ -22,6 +22,7 @@ use anyhow::Context;
 use partita_checker::Verdict;
 use partita_reports::Report;
 use partita_reports::bug_report::{self, Attachments, Repeats, Supply};
+use partita_stored_run::node_directory;
 use partita_stored_run::secrets::{Secrets, load_hidden, mask};
 use partita_stored_run::{RunFile, Summary};
 use serde::Deserialize;
@@ -32,7 +33,7 @@ use super::small_run::{self, SMALL_PLAN};
 use super::{exact_replay, on_ext4};
 use crate::os::output::{self, Kind, Output};
 use crate::os::{files, own_executable};
-use crate::run::directory::{DIAGNOSTICS_FOLDER, node_directory};
+use crate::run::directory::DIAGNOSTICS_FOLDER;
 use crate::run::finish::after_verdict::is_plain_pass;
 use crate::run::finish::used_files::{self, UsedFiles};
 use crate::run::virtual_time::environment::{self, Environment};
@@ -40,7 +41,7 @@ use crate::text::units;
 use crate::verdict::failure::{Failure, usage};
 
 /// What `shrink` and `hunt` leave in the directory of a run.
-const REPEATS: &str = "repeats.json";
+const REPEATS: &str = RunFile::Repeats.name();
 
 /// The most that a tracker takes as an attachment: GitHub's limit, in bytes.
 const ATTACHMENT_MAX: u64 = 25_000_000;
@@ -218,7 +219,7 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
 }
 
 fn refuse_unfit(run: &Report<'_>, directory: &Path) -> Result<(), Failure> {
-    let why = if directory.join("scenario.json").is_file() {
+    let why = if RunFile::Scenario.is_in(directory) {
         "is a simulated run; send its scenario.json, which repeats it exactly"
     } else if !RunFile::Plan.of(directory).is_file() {
         "has no plan.toml, so nothing could repeat it"

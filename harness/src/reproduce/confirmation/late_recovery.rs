@@ -8,7 +8,7 @@ use partita_stored_run::{CheckKind, EndReason, Summary};
 
 use super::{Confirmation, failed};
 use crate::judge::violations;
-use crate::os::{busy_machine, files};
+use crate::os::busy_machine;
 use crate::plan::Plan;
 use crate::reproduce::on_ext4;
 use crate::run::job::Job;
@@ -64,7 +64,7 @@ pub(super) fn doubt(it: &Confirmation<'_>) -> Option<Doubt> {
     };
     let repeats = Repeats::within(it.time_in_hunt.unwrap_or(TIME), repeat);
     // A leftover only wastes space.
-    let _ = files::remove(&folder);
+    let _ = partita_stored_run::remove_scratch(&folder);
     Some(Doubt::Late(repeats?.describe()))
 }
 

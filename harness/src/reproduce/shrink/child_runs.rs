@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::ensure;
 use partita_checker::Verdict;
 use partita_nemesis::fault::Failpoint;
+use partita_stored_run::RunFile;
 use partita_stored_run::{CheckKind, EndReason};
 
 use super::pins::is_pinned;
@@ -24,7 +25,7 @@ use crate::run::job::Job;
 use crate::run::subprocess::{self, FinishedRun};
 use crate::triage::signature::Signature;
 
-const REPEATS: &str = "repeats.json";
+const REPEATS: &str = RunFile::Repeats.name();
 /// So many other seeds tell how well a pinned plan can test a fix.
 const OTHER_SEEDS: u64 = 4;
 /// A plan with more faults has no cause that a sentence could tell.

@@ -180,7 +180,7 @@ impl Triage<'_> {
             }
         });
         // A leftover only wastes space.
-        let _ = files::remove(&run.join(files::SHRINKING));
+        let _ = partita_stored_run::remove_scratch(&run.join(files::SHRINKING));
         shrunk
     }
 
@@ -238,7 +238,7 @@ impl Triage<'_> {
                 && plan.virtual_time == original.virtual_time
         });
         if new.is_empty() {
-            return Ok(files::remove(&kept)?);
+            return Ok(partita_stored_run::remove(&kept)?);
         }
         partita_reports::write_loaded(&load_hidden(&kept)?)?;
         cases.extend(new.into_iter().map(|it| Case {

@@ -36,7 +36,7 @@ pub(super) fn keep(
     passed: &BTreeMap<u64, Vec<PathBuf>>,
 ) -> anyhow::Result<PathBuf> {
     let write = || {
-        files::remove(folder)?;
+        partita_stored_run::remove(folder)?;
         copy_run(run, folder)?;
         let mut summary: Summary = partita_stored_run::verdict(folder)?;
         let file = from_here(folder).join(RunFile::Plan.name()).display().to_string();
@@ -54,7 +54,7 @@ pub(super) fn keep(
         RunFile::Cause.write_pretty(folder, &cause)?;
         anyhow::Ok(partita_reports::write_loaded(&kept)?)
     };
-    let report = write().inspect_err(|_| drop(files::remove(folder)))?;
+    let report = write().inspect_err(|_| drop(partita_stored_run::remove_scratch(folder)))?;
     if let Some(original) = folder.parent().filter(|it| RunFile::Report.of(it).is_file()) {
         // The kept run is of use without the link, too.
         let _ = load_hidden(original).and_then(|it| partita_reports::write_loaded(&it));
@@ -126,7 +126,7 @@ fn copy_run(run: &Path, to: &Path) -> io::Result<()> {
     let entries = fs::read_dir(run)?.collect::<io::Result<Vec<_>>>()?;
     let is_result = |entry: &fs::DirEntry| {
         let name = entry.file_name().to_string_lossy().into_owned();
-        [FOLDER, SMALL_PLAN, "repeats.json"].contains(&name.as_str()) || name.starts_with("case-")
+        [FOLDER, SMALL_PLAN, RunFile::Repeats.name()].contains(&name.as_str()) || name.starts_with("case-")
     };
     fs::create_dir(to)?;
     entries

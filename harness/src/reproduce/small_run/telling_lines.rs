@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use partita_stored_run::NODE_LOG;
 use partita_stored_run::Run;
 use partita_stored_run::cause::{CLIENTS, Line};
 use partita_stored_run::log_timestamps::logged_us;
 use partita_stored_run::secrets::mask;
 
-use crate::run::directory::node_directory;
 use crate::run::virtual_time::timed_logs;
 use crate::text::log_templates::template;
+use partita_stored_run::node_directory;
 
 const LINES_MAX: usize = 8;
 const LINE_CHARS_MAX: usize = 400;
@@ -25,7 +26,6 @@ const SECOND_US: i64 = 1_000_000;
 const STAMP_US: i64 = 1_000;
 /// A timestamp that is so far outside the run is from another time zone, or from a wrong clock.
 const OUTSIDE_US: i64 = 600 * SECOND_US;
-const NODE_LOG: &str = "node.log";
 const CLIENTS_LOG: &str = "clients.log";
 
 /// One line of each template that all passing runs without some fault lack. It prefers those that need the most faults, and

@@ -173,7 +173,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
     kept.retain(|_| !run.progress.is_interrupted());
     // What can't be removed is in nobody's way.
     let _ = match kept.is_empty() {
-        true => std::fs::remove_dir_all(&folder),
+        true => partita_stored_run::remove_scratch(&folder),
         // A definition may hold secrets.
         false => std::fs::set_permissions(&folder, PermissionsExt::from_mode(0o700)),
     };

@@ -11,6 +11,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use partita_generator::random;
 use partita_history::{Cause, Outcome, Value, object};
+use partita_stored_run::RunFile;
 use partita_targets::{Client, ClientOptions, Completion, Request};
 use rand::RngExt;
 use rand::seq::IndexedRandom;
@@ -21,7 +22,7 @@ use super::ClientFactory;
 use crate::plan::Plan;
 use crate::run::observe::recorder::Recorder;
 
-pub(crate) const FILE: &str = "maintenance.jsonl";
+pub(crate) const FILE: &str = RunFile::Maintenance.name();
 
 /// The call that checks the store's own files. Unlike the others, it has no reason to fail in a sound store.
 pub(crate) const VERIFY: &str = "verify";

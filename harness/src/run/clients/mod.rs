@@ -20,6 +20,7 @@ use anyhow::{Context, anyhow};
 use futures_util::future::join_all;
 use partita_generator::{Op, Poll, Turn};
 use partita_history::{Outcome, Value, object};
+use partita_stored_run::RunFile;
 use partita_stored_run::measures::is_answer;
 use partita_target::padding::Padding;
 use partita_targets::{Client, ClientOptions, ClusterTarget, Completion, Node, Request};
@@ -45,7 +46,7 @@ pub(crate) struct ClientFactory {
 }
 
 /// The file of a control that has, for each function, its last request and the response.
-pub(super) const CALLS: &str = "calls.json";
+pub(super) const CALLS: &str = RunFile::Calls.name();
 pub(super) type Calls = BTreeMap<String, (String, String)>;
 
 /// Clients by their logical process.

@@ -17,9 +17,9 @@ use partita_targets::{
 use super::program_fingerprints::Programs;
 use super::supervision::Restarter;
 use crate::plan::{Plan, procedures};
+use crate::run::lock;
 use crate::run::observe::assertions;
 use crate::run::observe::recorder::Recorder;
-use crate::run::{directory, lock};
 
 /// How long one change may take. It may have to wait for an election.
 const CHANGE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -178,7 +178,7 @@ impl Launcher {
 
     /// A node's data directory.
     pub(crate) fn data(&self, node: usize) -> PathBuf {
-        directory::node_directory(&self.directory, &self.nodes[node].name).join("data")
+        partita_stored_run::node_directory(&self.directory, &self.nodes[node].name).join("data")
     }
 }
 

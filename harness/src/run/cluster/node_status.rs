@@ -209,9 +209,11 @@ impl StatusPoller {
     pub(crate) fn start_recording(self: &Arc<Self>, directory: &Path, recorder: &Arc<Recorder>) -> Recording {
         let (stop, stopped) = watch::channel(false);
         let (poller, recorder) = (Arc::clone(self), Arc::clone(recorder));
-        let path = RunFile::Metrics.of(directory);
+        let directory = directory.to_owned();
         let task = tokio::spawn(async move {
-            let file = File::create_new(path).context("can't create metrics.jsonl")?;
+            let file = RunFile::Metrics
+                .create(&directory)
+                .context("can't create metrics.jsonl")?;
             // Each node is polled separately, so that one that does not answer doesn't delay the others.
             let polls =
                 (0..poller.cluster.len()).map(|node| poller.poll(node, &file, &recorder, stopped.clone()));

@@ -98,7 +98,7 @@ impl Rewinder for Operator {
         let length = |node| {
             self.cluster
                 .folder(node)
-                .join("node.log")
+                .join(partita_stored_run::NODE_LOG)
                 .metadata()
                 .map_or(0, |it| it.len())
         };

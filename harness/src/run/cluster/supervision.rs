@@ -54,7 +54,7 @@ pub(super) async fn run_job(
     let facts = target.facts();
     let Some(stages) = facts.stages else { return Ok(()) };
     let (name, policy) = (facts.roles[role].name, facts.roles[role].restart);
-    let folder = run.join("nodes").join(name);
+    let folder = run.join(partita_stored_run::NODES).join(name);
     let tries = async {
         let (mut delay, mut restarts) = (Duration::ZERO, 0);
         loop {
@@ -75,7 +75,7 @@ pub(super) async fn run_job(
             facts.start_limit.as_secs()
         ),
     };
-    let log = std::fs::read(folder.join("node.log")).unwrap_or_default();
+    let log = std::fs::read(folder.join(partita_stored_run::NODE_LOG)).unwrap_or_default();
     let log = String::from_utf8_lossy(&log);
     let mut tail = Vec::from_iter(log.lines().rev().take(TAIL_LINES).map(printable));
     tail.reverse();

@@ -16,7 +16,7 @@ const PART: u64 = 4 << 20;
 pub(crate) fn shorten(run: &Path, summary: &Summary) -> anyhow::Result<Option<String>> {
     let mut long = Vec::new();
     for node in &summary.nodes {
-        let path = super::node_directory(run, node).join("node.log");
+        let path = partita_stored_run::node_directory(run, node).join(partita_stored_run::NODE_LOG);
         let bytes = path.symlink_metadata().map_or(0, |it| it.len());
         if bytes > LONG {
             let time = first_violation(run, summary)?

@@ -1,6 +1,6 @@
 //! The run directory: `runs/<time>-<target>-<workload>-<seed>/`, with `runs/latest` pointing to the newest.
 //!
-//! [`free_preallocated_space`] makes a stored run smaller, and [`retention`] removes old ones.
+//! [`free_preallocated_space`] and [`long_logs`] make a stored run smaller, and [`retention`] chooses old ones to remove.
 
 pub(crate) mod free_preallocated_space;
 pub(crate) mod long_logs;
@@ -9,13 +9,13 @@ pub(crate) mod retention;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::SystemTime;
 
 use anyhow::Context;
 use partita_nemesis::diagnostics::{DATA_AT_CRASH, EARLIER_CRASHES};
-use partita_stored_run::RunFile;
+use partita_stored_run::{RunFile, node_directory};
 
-use crate::os::files::{DYING, check_link, create_unique, point_latest, remove};
+use crate::os::files::{check_link, create_unique, point_latest};
 use crate::plan::{Plan, RunRequest};
 use crate::script::{self, modules::with_modules};
 use crate::text::units::stamp;
@@ -63,6 +63,7 @@ pub(crate) fn create(
     file.write_all(text.as_bytes())
         .and_then(|()| file.lock())
         .with_context(cannot)?;
+    partita_stored_run::seal(&directory)?;
     point_latest(&runs, &directory)
         .with_context(|| format!("`{}` can't be made", runs.join("latest").display()))?;
     Ok((directory, file))
@@ -137,19 +138,12 @@ pub(super) fn replace_plan(run: &Path, plan: &Plan, carried_out: RunRequest) -> 
 /// In a node's directory: the data with which each test case begins.
 pub(crate) const DATA_AT_START: &str = "data-at-start";
 
-/// A node's own directory.
-pub(crate) fn node_directory(run: &Path, node: &str) -> PathBuf {
-    run.join("nodes").join(node)
-}
-
 /// Removes the nodes' data but not their logs; the data only helps to find out why a run went wrong. Other files that nodes or
 /// a definition's commands left stay, and links are not followed.
 ///
 /// # Errors
 /// The first error, after everything else was removed.
 pub(crate) fn remove_data(run: &Path) -> io::Result<()> {
-    let entries = fs::read_dir(run.join("nodes"))?.flatten();
-    let nodes = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
     let names = [
         partita_targets::MESSAGES,
         partita_target::LOST_MESSAGES,
@@ -158,45 +152,7 @@ pub(crate) fn remove_data(run: &Path) -> io::Result<()> {
         DATA_AT_CRASH,
         EARLIER_CRASHES,
     ];
-    let stored = nodes.flat_map(|node| names.map(|name| node.path().join(name)));
-    let removed: Vec<_> = stored.map(|path| remove(&path)).collect();
-    removed.into_iter().collect()
-}
-
-/// The runs that began and were killed before they had a verdict. A plan alone is no run.
-pub(crate) fn killed(runs: &Path) -> Vec<PathBuf> {
-    let deadline = Instant::now() + DYING;
-    let dead = |run: &PathBuf| {
-        if RunFile::Verdict.of(run).exists() || !run.join("nodes").is_dir() {
-            return false;
-        }
-        let Ok(plan) = File::open(RunFile::Plan.of(run)) else {
-            return false;
-        };
-        loop {
-            match plan.try_lock_shared() {
-                Ok(()) => return true,
-                Err(_) if Instant::now() >= deadline => return false,
-                Err(_) => std::thread::sleep(Duration::from_millis(20)),
-            }
-        }
-    };
-    let entries = fs::read_dir(runs).into_iter().flatten().flatten();
-    let directories = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
-    let mut killed: Vec<_> = directories.map(|entry| entry.path()).filter(dead).collect();
-    killed.sort();
-    killed
-}
-
-/// Removes half-written files from a run directory, but none of the nodes' files.
-pub(crate) fn remove_unfinished(run: &Path) {
-    let is_unfinished = |name: &str| name.starts_with('.') || name.ends_with(".tmp");
-    for entry in fs::read_dir(run).into_iter().flatten().flatten() {
-        if entry.file_name().to_str().is_some_and(is_unfinished) {
-            // Its writer may have renamed it by now.
-            let _ = fs::remove_file(entry.path());
-        }
-    }
+    partita_stored_run::remove_from_nodes(run, &names)
 }
 
 #[cfg(test)]
@@ -214,7 +170,7 @@ mod tests {
         }
         let data = home.path().join("run/nodes/n1/data");
         fs::create_dir_all(&data).unwrap();
-        assert_eq!(killed(home.path()), [home.path().join("run")]);
+        assert_eq!(partita_stored_run::killed(home.path()), [home.path().join("run")]);
         remove_data(&home.path().join("run")).unwrap();
         assert!(!data.exists());
     }

@@ -14,23 +14,27 @@ use crate::os::files;
 /// How many runs and matrix runs to keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::Args)]
 pub(crate) struct Retention {
-    /// Keep only this many of the newest runs and matrix runs in the directory, and remove the others
+    /// Keep this many of the newest runs and matrix runs in the directory, and remove the older ones that passed
     #[arg(long, value_name = "NUMBER")]
     keep: Option<usize>,
-    /// Also keep older ones that did not pass
-    #[arg(long, requires = "keep")]
-    keep_failures: bool,
+    /// Keep only this many of the older ones that did not pass [default: all]
+    #[arg(long, requires = "keep", value_name = "NUMBER", require_equals = true)]
+    keep_failures: Option<Option<usize>>,
 }
 
-/// What was removed.
-pub(crate) struct Removed {
-    pub(crate) path: PathBuf,
-    pub(crate) bytes: u64,
+/// What has become of an old run or matrix run.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) enum Fate {
+    Removed {
+        bytes: u64,
+    },
+    /// It stays, because Partita has not made this file in it.
+    Holds(PathBuf),
 }
 
-/// The only member of a stored result that matters here.
+/// The only member of the result of a matrix run that matters here.
 #[derive(Deserialize)]
-struct StoredVerdict {
+struct MatrixResult {
     verdict: Verdict,
 }
 
@@ -46,7 +50,11 @@ impl Retention {
     ///
     /// # Errors
     /// When something can't be removed.
-    pub(crate) fn remove_old(&self, directory: &Path, own: Option<&Path>) -> io::Result<Vec<Removed>> {
+    pub(crate) fn remove_old(
+        &self,
+        directory: &Path,
+        own: Option<&Path>,
+    ) -> io::Result<Vec<(PathBuf, Fate)>> {
         let Some(keep) = self.keep else {
             return Ok(Vec::new());
         };
@@ -60,14 +68,20 @@ impl Retention {
         }
         over.sort();
         let old = over.len().saturating_sub(keep);
+        over.truncate(old);
+        let has_failed = |verdict: Option<Verdict>| verdict != Some(Verdict::Valid);
+        let failures = over.iter().filter(|it| has_failed(it.2)).count();
+        let mut surplus = failures.saturating_sub(self.keep_failures.flatten().unwrap_or(usize::MAX));
         let mut removed = Vec::new();
-        for (_, path, verdict) in over.into_iter().take(old) {
-            if self.keep_failures && verdict != Some(Verdict::Valid) {
-                continue;
+        for (_, path, verdict) in over {
+            if has_failed(verdict) {
+                let Some(left) = surplus.checked_sub(1) else {
+                    continue;
+                };
+                surplus = left;
             }
             match remove(&path) {
-                Ok(Some(bytes)) => removed.push(Removed { path, bytes }),
-                Ok(None) => {}
+                Ok(fate) => removed.extend(fate.map(|it| (path, it))),
                 // Another process is removing it, too.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(error),
@@ -77,8 +91,8 @@ impl Retention {
     }
 }
 
-/// Removes a run or matrix run, unless it was resumed in the meantime. Returns its size.
-fn remove(path: &Path) -> io::Result<Option<u64>> {
+/// Removes a run or matrix run, unless it was resumed in the meantime.
+fn remove(path: &Path) -> io::Result<Option<Fate>> {
     let Some((plan, result)) = plan_and_result(path) else {
         return Ok(None);
     };
@@ -87,9 +101,35 @@ fn remove(path: &Path) -> io::Result<Option<u64>> {
     if lock.try_lock().is_err() || !result.is_file() {
         return Ok(None);
     }
+    let foreign = match partita_stored_run::is_run(path) {
+        true => partita_stored_run::foreign_entry(path),
+        false => foreign_in_matrix_run(path)?,
+    };
+    if let Some(foreign) = foreign {
+        return Ok(Some(Fate::Holds(foreign)));
+    }
     let bytes = files::size(path)?;
-    files::remove(path)?;
-    Ok(Some(bytes))
+    partita_stored_run::remove_scratch(path)?;
+    Ok(Some(Fate::Removed { bytes }))
+}
+
+fn foreign_in_matrix_run(path: &Path) -> io::Result<Option<PathBuf>> {
+    let own = [
+        OVER[1].0,
+        OVER[1].1,
+        "cells",
+        "plans",
+        "index.html",
+        "summary.md",
+        RunFile::Junit.name(),
+    ];
+    let mut entries = fs::read_dir(path)?
+        .flatten()
+        .map(|it| (it.file_name(), it.path()));
+    Ok(entries.find_map(|(name, path)| match &*name.to_string_lossy() {
+        "runs" => partita_stored_run::foreign_entry(&path),
+        name => (!own.contains(&name) && !name.starts_with('.')).then_some(path),
+    }))
 }
 
 /// The paths of the plan and the result, if this is a finished run or matrix run.
@@ -108,9 +148,13 @@ fn ended(path: &Path) -> Option<(SystemTime, Option<Verdict>)> {
     let when = fs::metadata(&result)
         .and_then(|metadata| metadata.modified())
         .ok()?;
-    let text = fs::read_to_string(result).ok()?;
-    let judged: Option<StoredVerdict> = serde_json::from_str(&text).ok();
-    Some((when, judged.map(|judged| judged.verdict)))
+    let verdict = match partita_stored_run::is_run(path) {
+        true => partita_stored_run::verdict(path).ok().map(|it| it.verdict),
+        false => files::read_json::<MatrixResult>(&result)
+            .ok()
+            .map(|it| it.verdict),
+    };
+    Some((when, verdict))
 }
 
 #[cfg(test)]
@@ -155,15 +199,23 @@ mod tests {
         fs::create_dir(runs.join("going-on")).unwrap();
         fs::write(runs.join("going-on/plan.toml"), "").unwrap();
         std::os::unix::fs::symlink(runs.join("old"), runs.join("latest")).unwrap();
-        let keep = |keep, keep_failures| Retention { keep, keep_failures };
-        assert!(keep(None, false).remove_old(runs, None).unwrap().is_empty());
-        let removed = keep(Some(2), true).remove_old(runs, None).unwrap();
-        assert_eq!(removed.len(), 2);
-        assert!(removed[0].path.ends_with("old") && removed[0].bytes > 0);
-        let left = ["going-on", "latest", "new", "newer", "not-ours", "old-failure"];
-        assert_eq!(names(runs), left.map(str::to_owned).into());
-        keep(Some(1), false).remove_old(runs, None).unwrap();
-        assert!(names(runs).contains("newer") && !names(runs).contains("old-failure"));
+        make(runs, "older-failure", OVER[0], "unknown", 10);
+        make(runs, "annotated", OVER[0], "valid", 11);
+        make(runs, "annotated-night", OVER[1], "valid", 12);
+        fs::write(runs.join("annotated/notes.txt"), "mine").unwrap();
+        fs::create_dir_all(runs.join("annotated-night/runs/notes")).unwrap();
+        fs::write(runs.join("annotated-night/runs/notes/a.txt"), "mine").unwrap();
+        let keep = |keep, keep_failures| Retention { keep, keep_failures }.remove_old(runs, None).unwrap();
+        assert!(keep(None, None).is_empty());
+        let fates = keep(Some(2), None);
+        assert_eq!(fates[1].1, Fate::Holds(runs.join("annotated/notes.txt")));
+        assert!(fates[2].0.ends_with("old") && matches!(fates[2].1, Fate::Removed { bytes: 1.. }));
+        let left = "annotated annotated-night going-on latest new newer not-ours old-failure older-failure";
+        assert_eq!(Vec::from_iter(names(runs)).join(" "), left);
+        keep(Some(2), Some(None));
+        assert_eq!(Vec::from_iter(names(runs)).join(" "), left);
+        keep(Some(2), Some(Some(1)));
+        assert_eq!(Vec::from_iter(names(runs)).join(" ") + " older-failure", left);
     }
 
     #[test]
@@ -181,7 +233,7 @@ mod tests {
         let _locks = [lock("own"), lock("taken-up")];
         let keep = Retention {
             keep: Some(2),
-            keep_failures: false,
+            keep_failures: None,
         };
         keep.remove_old(matrix_runs, Some(&matrix_runs.join("own")))
             .unwrap();

@@ -94,6 +94,6 @@ pub(crate) fn tidy_up(run: &Path, keep_data: bool) -> anyhow::Result<()> {
     if !keep_data {
         return directory::remove_data(run).context("can't remove the nodes' data");
     }
-    free_preallocated_space::punch_holes(&run.join("nodes"))
+    free_preallocated_space::punch_holes(&run.join(partita_stored_run::NODES))
         .context("can't reduce the size of the nodes' data")
 }

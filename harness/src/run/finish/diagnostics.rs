@@ -12,6 +12,7 @@ use partita_nemesis::diagnostics::{
     COMMAND_LIMIT, CommandEnd, DATA_AT_CRASH, Diagnostics, KeptData, ProcessThreads,
 };
 use partita_nemesis::{Cluster, CommandSpec};
+use partita_stored_run::node_directory;
 use partita_stored_run::{DIAGNOSTICS, DISK_AT_CRASH};
 use partita_targets::{ClusterTarget, Node};
 
@@ -19,7 +20,7 @@ use super::crash_choice::Choice;
 use crate::os::files;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup;
-use crate::run::directory::{DIAGNOSTICS_FOLDER, node_directory};
+use crate::run::directory::DIAGNOSTICS_FOLDER;
 use crate::run::observe::facts::Facts;
 
 /// Each step has a limit of its own. This one is for a kernel or a host that does not answer.

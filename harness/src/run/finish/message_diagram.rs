@@ -13,7 +13,6 @@ use partita_target::{LOG_TIMES, LOST_MESSAGES};
 use partita_targets::{CLIENT_NAMES, MESSAGES, RecordedMessage};
 
 use crate::os::files;
-use crate::run::directory;
 use crate::run::virtual_time::annotate_diagram;
 
 /// More arrows than these are hard to read.
@@ -69,7 +68,11 @@ pub(crate) fn diagram(run: &Path, summary: &Summary, history: &History) -> io::R
     let Some(zero) = summary.time_zero_us.and_then(|zero| u64::try_from(zero).ok()) else {
         return Ok(None);
     };
-    let has_log_times = |node| directory::node_directory(run, node).join(LOG_TIMES).exists();
+    let has_log_times = |node| {
+        partita_stored_run::node_directory(run, node)
+            .join(LOG_TIMES)
+            .exists()
+    };
     let is_virtual = summary.nodes.iter().map(String::as_str).any(has_log_times);
     let mut diagram = messages(run, summary, history, zero, is_virtual)?;
     if let Some(diagram) = diagram.as_mut().filter(|_| is_virtual) {
@@ -302,7 +305,7 @@ fn read_files(
     let mut all = Vec::new();
     for node in nodes {
         let mut records = Vec::new();
-        match File::open(directory::node_directory(run, node).join(name)) {
+        match File::open(partita_stored_run::node_directory(run, node).join(name)) {
             Ok(file) => read(BufReader::new(file), is_wanted, &mut records)?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             Err(error) => return Err(error),

@@ -7,6 +7,7 @@ use std::path::{Component, Path, PathBuf};
 
 use partita_nemesis::Cluster;
 use partita_nemesis::sandbox::SearchPath;
+use partita_stored_run::RunFile;
 use serde::{Deserialize, Serialize};
 use toml::Value;
 
@@ -18,7 +19,7 @@ use crate::run::virtual_time::environment::Environment;
 use crate::script::modules::with_modules;
 
 /// In the run directory, after anything but a plain pass.
-pub(crate) const FILE: &str = "programs.json";
+pub(crate) const FILE: &str = RunFile::Programs.name();
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]

@@ -15,7 +15,6 @@ use tokio::sync::watch;
 use super::node_events::NodeEvents;
 use super::pacing::FaultDriver;
 use super::{Applied, RunLoad};
-use crate::os::files;
 use crate::plan::{OnViolation, Plan};
 use crate::run::clients::{maintenance, probes};
 use crate::run::cluster::setup::RunContext;
@@ -280,7 +279,7 @@ async fn save_violation(run: &RunContext<'_>, live: &LiveCluster, alarm: &Alarm)
         "nodes": live.status.statuses(&live.recorder).await,
     });
     let text = serde_json::to_string_pretty(&moment)?;
-    files::write(&run.directory, RunFile::Violation.name(), &text)
+    Ok(RunFile::Violation.write(&run.directory, text)?)
 }
 
 /// The processor time that the controller has used so far.

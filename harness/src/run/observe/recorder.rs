@@ -45,9 +45,9 @@ impl Recorder {
     /// Records into `directory`, which must exist. The clock starts now.
     pub(crate) fn new(directory: &Path) -> io::Result<Self> {
         let inner = Inner {
-            history: File::create_new(RunFile::History.of(directory))?,
-            faults: File::create_new(RunFile::Faults.of(directory))?,
-            nodes: File::create_new(RunFile::Nodes.of(directory))?,
+            history: RunFile::History.create(directory)?,
+            faults: RunFile::Faults.create(directory)?,
+            nodes: RunFile::Nodes.create(directory)?,
             trace: None,
             line: Vec::new(),
             index: 0,

@@ -113,11 +113,8 @@ impl Sampler {
         let unnamed =
             |path: &Path| File::create_new(path).and_then(|file| fs::remove_file(path).map(|()| file));
         Ok(Sampler {
-            nodes: Some(Arc::clone(cluster)).zip(
-                is_local
-                    .then(|| File::create_new(RunFile::Resources.of(run)))
-                    .transpose()?,
-            ),
+            nodes: Some(Arc::clone(cluster))
+                .zip(is_local.then(|| RunFile::Resources.create(run)).transpose()?),
             canary: (is_local && plan.promises_liveness())
                 .then(|| unnamed(&run.join("canary")))
                 .transpose()?,

@@ -10,12 +10,13 @@ use std::path::{Path, PathBuf};
 
 use partita_history::printable;
 use partita_kernel::procfs;
+use partita_stored_run::RunFile;
 use serde::{Deserialize, Serialize};
 
 use crate::os::files;
 
 /// In the run directory.
-pub(crate) const FILE: &str = "environment.json";
+pub(crate) const FILE: &str = RunFile::Environment.name();
 
 const SEARCH_PATHS: [&str; 5] = ["PATH", "LD_LIBRARY_PATH", "PYTHONPATH", "NODE_PATH", JAVA_HOME];
 /// The only one that is no list.

@@ -9,7 +9,7 @@ use partita_history::{FaultOutcome, FaultPhase, History};
 use partita_stored_run::log_times::Length;
 use partita_target::LOG_TIMES;
 
-use crate::run::directory::node_directory;
+use partita_stored_run::node_directory;
 
 /// Of what a node logs in one moment, only so many bytes are read.
 const MOMENT_BYTES_MAX: u64 = 1 << 16;
@@ -48,7 +48,7 @@ pub(crate) fn log_lines(
             pieces.extend(span.contains(&at_us).then_some((at_us, from, bytes)));
             from = bytes;
         }
-        let mut log = File::open(folder.join("node.log"))?;
+        let mut log = File::open(folder.join(partita_stored_run::NODE_LOG))?;
         for &(at_us, from, to) in &pieces[pieces.len().saturating_sub(most)..] {
             let mut bytes = Vec::new();
             log.seek(SeekFrom::Start(from))?;

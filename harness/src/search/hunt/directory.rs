@@ -21,7 +21,6 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail, ensure};
 use partita_checker::Verdict;
-use partita_stored_run::RunFile;
 
 use super::saved_state::Corpus;
 use crate::os::files;
@@ -189,7 +188,7 @@ impl HuntDir {
         let (kept, latest) = (BTreeSet::from_iter(self.corpus.runs()), runs.join("latest"));
         for run in self.expendable.extract_if(.., |run| !kept.contains(run.as_str())) {
             // A leftover only wastes space, which is no reason to end a hunt.
-            let _ = files::remove(&runs.join(&run));
+            let _ = partita_stored_run::remove(&runs.join(&run));
             if latest.read_link().is_ok_and(|it| it == Path::new(&run)) {
                 let _ = fs::remove_file(&latest);
             }
@@ -230,7 +229,7 @@ mod tests {
             let run = dir.runs().join(name);
             fs::create_dir(&run).unwrap();
             fs::write(
-                RunFile::Verdict.of(&run),
+                partita_stored_run::RunFile::Verdict.of(&run),
                 format!(r#"{{"verdict": "{verdict}"}}"#),
             )
             .unwrap();

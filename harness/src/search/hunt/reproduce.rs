@@ -68,7 +68,7 @@ pub(crate) fn reproduce(
     };
     let shrinking = shrink::shrink_to(&finding.signature, None, &finding.plan, &options, on_progress);
     // Only the counts of these runs matter. Failing to remove them does not affect the finding.
-    let _ = crate::os::files::remove(&options.runs_dir);
+    let _ = partita_stored_run::remove_scratch(&options.runs_dir);
     let shrinking = shrinking?;
     if let Some(case) = dir
         .corpus

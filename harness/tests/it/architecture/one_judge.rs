@@ -28,12 +28,12 @@ fn harness_files_with(matches: fn(&[&str]) -> bool) -> Vec<String> {
 #[test]
 fn only_the_judge_makes_the_verdict_of_a_run() {
     let decides = |it: &[&str]| matches!(it, ["verdict", "::", "decide" | "weigh"]);
-    assert_eq!(harness_files_with(decides), ["judge/checks/mod", "judge/mod"]);
-    let judges = |it: &[&str]| matches!(it, ["judge", "::", "judge"]);
     assert_eq!(
-        harness_files_with(judges),
-        ["check/of_run", "cli/report", "run/finish/judging"]
+        harness_files_with(decides),
+        ["judge/checks/mod", "judge/mod", "simulate/run_directory"]
     );
+    let judges = |it: &[&str]| matches!(it, ["judge", "::", "judge"]);
+    assert_eq!(harness_files_with(judges), ["check/of_run", "run/finish/judging"]);
 }
 
 #[test]
@@ -61,13 +61,12 @@ fn no_fact_or_reason_decides_anything() {
         .contains(call),
         _ => false,
     };
-    // All but the reader of earlier runs only show a fact, or avoid saying something twice.
+    // These only show a fact, or avoid saying something twice.
     let allowed = [
         "check/of_run",
         "cli/hunt",
         "cli/run/output",
         "cli/simulate/maelstrom",
-        "judge/earlier/mod",
         "judge/remarks",
         "serve/side_by_side",
         "reproduce/bug_report/mod",
@@ -78,21 +77,76 @@ fn no_fact_or_reason_decides_anything() {
     assert_eq!(harness_files_with(reads), allowed, "store it as evidence");
 }
 
+/// The code of a file, without its comments and its tests.
+fn product_code(text: &str) -> String {
+    let product = text.split("mod tests {").next().unwrap();
+    String::from_iter(product.lines().filter(|it| !it.trim().starts_with("//")))
+}
+
 #[test]
-fn one_type_names_the_files_of_a_run() {
-    use RunFile::*;
-    // A project has a definition too, and a hunt has a file for JUnit.
-    let files = [
-        Plan, History, Faults, Nodes, Metrics, Resources, Trace, Evidence, Violation, Verdict, Findings,
-        Liveness, Figures, Messages, Report,
-    ];
-    let spells = |text: &str| {
-        let product = text.split("mod tests {").next().unwrap();
-        let code = String::from_iter(product.lines().filter(|it| !it.trim().starts_with("//")));
-        files
+fn the_judge_imports_nothing_of_the_renderer() {
+    let renders = files_with("harness/src", |text| text.contains("partita_reports"));
+    let below = |it: &&String| {
+        ["judge/", "verdict/", "triage/"]
             .iter()
-            .any(|it| code.contains(&format!("\"{}\"", it.name())))
+            .any(|folder| it.starts_with(folder))
     };
-    assert_eq!(files_with("harness/src", spells), BTreeSet::new());
-    assert_eq!(Vec::from_iter(files_with("reports/src", spells)), ["run_file"]);
+    assert!(!renders.is_empty());
+    assert_eq!(Vec::from_iter(renders.iter().filter(below)), [""; 0]);
+}
+
+#[test]
+fn only_the_crate_of_stored_runs_names_their_files() {
+    use RunFile::{Definition, Junit, MaelstromHistory, MaelstromResults};
+    // A project has a definition too, a hunt has a file for JUnit, and Jepsen's stores have the last two.
+    let shared = [Definition, Junit, MaelstromHistory, MaelstromResults];
+    let own = RunFile::ALL.into_iter().filter(|it| !shared.contains(&it.0));
+    let names = Vec::from_iter(own.map(|it| it.1).chain([partita_stored_run::NODE_LOG]));
+    let spells = |text: &str| {
+        let code = product_code(text);
+        (names.iter()).any(|it| code.contains(&format!("\"{it}\"")) || code.contains(&format!("\"{it}.gz\"")))
+    };
+    for folder in ["harness/src", "reports/src"] {
+        assert_eq!(files_with(folder, spells), BTreeSet::new());
+    }
+    assert_eq!(Vec::from_iter(files_with("stored-run/src", spells)), ["run_file"]);
+}
+
+#[test]
+fn only_the_crate_of_stored_runs_removes_them() {
+    let calls = |call: &'static str| move |text: &str| product_code(text).contains(call);
+    for folder in ["harness/src", "reports/src"] {
+        assert_eq!(files_with(folder, calls("remove_dir_all")), BTreeSet::new());
+    }
+    assert_eq!(
+        Vec::from_iter(files_with("stored-run/src", calls("remove_dir_all"))),
+        ["remove"]
+    );
+    // Each of these removes a link, a probe or a working file that it has made, or a file of a hunt or matrix run.
+    let allowed = [
+        "os/files",
+        "remote/sent_files",
+        "remote/ssh",
+        "results/matrix/mod",
+        "run/observe/assertions/files",
+        "run/observe/resources",
+        "run/watchers/protocol_invariants",
+        "search/hunt/directory",
+        "search/hunt/replays",
+        "simulate/run_directory",
+    ];
+    assert_eq!(
+        Vec::from_iter(files_with("harness/src", calls("remove_file"))),
+        allowed
+    );
+}
+
+#[test]
+fn only_the_crate_of_stored_runs_reads_a_verdict_or_evidence() {
+    let reads = |it: &[&str]| matches!(it, ["RunFile", "::", "Evidence" | "Verdict"]);
+    // These only ask whether a run has ended.
+    assert_eq!(
+        harness_files_with(reads),
+        ["cli/mod", "cli/serve", "run/directory/retention"]
+    );
 }

@@ -159,7 +159,8 @@ impl Deployment {
 
     /// A node's log, if it is within reach.
     pub(crate) fn log(self, cluster: &Cluster, node: usize) -> Option<PathBuf> {
-        Some(cluster.folder(node).join("node.log")).filter(|log| self != Deployment::Attached || log.exists())
+        Some(cluster.folder(node).join(partita_stored_run::NODE_LOG))
+            .filter(|log| self != Deployment::Attached || log.exists())
     }
 }
 

@@ -113,11 +113,7 @@ async fn one_after_another(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::
     let (seconds, counts) = (recorder.now() as f64 / 1e9, recorder.counts());
     let (test_cases, tried) = (test_case.number, search.finish());
     if plan.draws_steps() {
-        files::write(
-            &run.directory,
-            RunFile::TestCases.name(),
-            &serde_json::to_string(&tried)?,
-        )?;
+        RunFile::TestCases.write_json(&run.directory, &tried)?;
     }
     let rate = test_cases as f64 / seconds;
     run.facts

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use super::line;
 use super::tally::Tally;
-use crate::run::directory::node_directory;
+use partita_stored_run::node_directory;
 
 /// The file that processes are told to write, and the folder that it is moved into. Both are beside `data`, which faults hit.
 const FILE: &str = "assertions.jsonl";
