@@ -134,7 +134,6 @@ pub struct CheckResult {
     /// The data for tables and charts. A pass whose findings hold a loss or a violation counts as unknown.
     pub findings: Findings,
     /// The result of each key, if it was checked key by key.
-    #[doc(hidden)]
     pub keys: Option<Vec<KeyResult>>,
 }
 

@@ -38,7 +38,6 @@ impl InputError {
     }
 
     /// The check itself broke, at no particular operation.
-    #[doc(hidden)]
     pub fn of_check(message: String) -> Self {
         InputError {
             operation: 0,

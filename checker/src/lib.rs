@@ -97,6 +97,7 @@
 #[doc = include_str!("../README.md")]
 struct Readme;
 
+// Only the macro `assert_linearizable!` calls it.
 #[doc(hidden)]
 pub mod assertion;
 mod brute_force;
@@ -130,7 +131,6 @@ mod search;
 mod sequential;
 pub mod severity;
 mod specification;
-#[doc(hidden)]
 pub mod sql;
 mod subhistory;
 #[cfg(test)]
@@ -144,7 +144,6 @@ pub use partita_history as history;
 /// Isolation levels, and the checker of transactions that [`check`] calls.
 pub use partita_transactions as transactions;
 
-#[doc(hidden)]
 pub use checking::external::{ExternalModel, check_external};
 pub use checking::with_findings::{Check, Judged, findings_of_old_run};
 pub use checking::{check, check_with, check_with_witness, lint, verify};
@@ -157,9 +156,9 @@ pub use severity::{Consistency, Extent, Holds, Level, Severity, StaleReads};
 pub use specification::{Engine, FailMeaning, InitialState, Model, NilReads, Options};
 pub use verdict::anomaly_operations::Involved;
 pub use verdict::isolation::{Isolation, LevelResult};
-pub use verdict::{Analysis, Anomaly, Edge, EdgeKind, KeyResult, Partial, Step, Stuck, Verdict};
-#[doc(hidden)]
-pub use verdict::{AnomalyFamily, AnomalyKind};
+pub use verdict::{
+    Analysis, Anomaly, AnomalyFamily, AnomalyKind, Edge, EdgeKind, KeyResult, Partial, Step, Stuck, Verdict,
+};
 pub use witness::{DescribedStep, Witness, WitnessError};
 
 pub mod model {

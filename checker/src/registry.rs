@@ -339,7 +339,6 @@ pub fn add_checkers(checkers: &[&'static dyn HistoryChecker]) {
 }
 
 /// A model for this check that no name leads to. So nothing that a stored result says can make it run.
-#[doc(hidden)]
 pub fn unlisted(checker: &'static dyn HistoryChecker) -> &'static Model {
     let model = unspecified(checker.name().to_owned().leak(), checker.summary());
     let registration = Box::leak(Box::new(Registration {
@@ -429,7 +428,6 @@ impl Model {
     }
 
     /// Whether this name leads to the built-in model `sql`. A program may have given it to a model or a check of its own.
-    #[doc(hidden)]
     pub fn is_sql(name: &str) -> bool {
         name == sql::MODEL.name && !is_added(name)
     }

@@ -1,6 +1,6 @@
 //! Partita's one layer over the kernel. It holds the `unsafe` code of the nemesis, the adapters and virtual time, which forbid it.
 //!
-//! **This crate is internal and no promise.** Any item may change or go in any release.
+//! **This crate is internal to Partita.** It promises nothing, and may change in any release.
 //!
 //! A module imports only from the rows below its own.
 //!
@@ -17,32 +17,22 @@
 //!
 //! Other systems than Linux get only the ties of `child`. Registers, the vDSO and traced children need x86-64.
 
-#[doc(hidden)]
 pub mod child;
 #[cfg(target_os = "linux")]
-#[doc(hidden)]
 pub mod clock;
 #[cfg(target_os = "linux")]
-#[doc(hidden)]
 pub mod descriptors;
 #[cfg(target_os = "linux")]
-#[doc(hidden)]
 pub mod fd_limit;
 #[cfg(target_os = "linux")]
-#[doc(hidden)]
 pub mod procfs;
 #[cfg(target_os = "linux")]
-#[doc(hidden)]
 pub mod ptrace;
 #[cfg(target_os = "linux")]
-#[doc(hidden)]
 pub mod seccomp;
 #[cfg(target_os = "linux")]
-#[doc(hidden)]
 pub mod sockets;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-#[doc(hidden)]
 pub mod timer_signal;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
-#[doc(hidden)]
 pub mod vdso;

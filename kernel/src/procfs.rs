@@ -16,7 +16,6 @@ use serde::{Deserialize, Serialize};
 
 pub use self::cgroups::Hierarchy;
 pub use self::machine::Machine;
-#[doc(hidden)]
 pub use self::usage::{Usage, usage};
 
 /// The fields of `/proc/<pid>/stat` that are used (proc_pid_stat(5)).

@@ -51,7 +51,6 @@ impl Failpoint {
     }
 
     /// `at any crash point`.
-    #[doc(hidden)]
     pub fn any_crash_point() -> Failpoint {
         Failpoint {
             place: Place::AnyCrashPoint,
@@ -62,7 +61,6 @@ impl Failpoint {
     }
 
     /// The one that holds this call, if it begins to count with the earlier ones.
-    #[doc(hidden)]
     pub fn at(earlier: &[RecordedCall], call: &RecordedCall, is_after: bool) -> Failpoint {
         let point = &call.point;
         let counts = |it: &&RecordedCall| {
@@ -83,7 +81,6 @@ impl Failpoint {
     }
 
     /// The same with one more crash, in the restart.
-    #[doc(hidden)]
     pub fn and_then(mut self, next: Failpoint) -> Failpoint {
         if let Place::Call(call) = next.place {
             self.then.push(call);
@@ -97,26 +94,22 @@ impl Failpoint {
     }
 
     /// Whether the run chooses the call.
-    #[doc(hidden)]
     pub fn searches(&self) -> bool {
         !matches!(self.place, Place::Call(_))
     }
 
     /// The same with another time to wait, cut to whole seconds, but at least one.
-    #[doc(hidden)]
     pub fn within(self, within: Duration) -> Failpoint {
         let within = Duration::from_secs(within.as_secs().max(1));
         Failpoint { within, ..self }
     }
 
     /// The same with the usual time to wait.
-    #[doc(hidden)]
     pub fn within_usual_time(self) -> Failpoint {
         self.within(WITHIN)
     }
 
     /// The kind of call that it waits for, and the pattern of its files. `None` if the run chooses them.
-    #[doc(hidden)]
     pub fn call_and_files(&self) -> Option<(&'static str, String)> {
         let Place::Call(chosen) = &self.place else {
             return None;
@@ -129,7 +122,6 @@ impl Failpoint {
     }
 
     /// The same for the first call of its kind.
-    #[doc(hidden)]
     pub fn at_first_call(mut self) -> Failpoint {
         if let Place::Call(chosen) = &mut self.place {
             chosen.number = 1;
@@ -138,7 +130,6 @@ impl Failpoint {
     }
 
     /// One for each of its crashes, in order.
-    #[doc(hidden)]
     pub fn crashes(&self) -> Vec<Failpoint> {
         let first = Failpoint {
             then: Vec::new(),
@@ -154,7 +145,6 @@ impl Failpoint {
     }
 
     /// Those with some of its consecutive crashes only, the fewest and latest first.
-    #[doc(hidden)]
     pub fn parts(&self) -> Vec<Failpoint> {
         let Place::Call(first) = &self.place else {
             return Vec::new();

@@ -1,5 +1,7 @@
 //! Starts nodes and their network, injects faults into them, and checks that each fault took effect.
 //!
+//! **This crate is internal to Partita.** Use it through `partita::fault`, where what the manual shows keeps working.
+//!
 //! - [`sandbox`]: the namespaces that a run happens in. Enter it first.
 //! - [`Cluster`]: the nodes of a run and the network between them.
 //! - [`fault`]: the faults, each in a file that also states its roles in hunts, and the registry [`fault::ALL`].
@@ -97,10 +99,8 @@ pub mod clean;
 mod clock;
 mod cluster;
 pub mod containers;
-#[doc(hidden)]
 pub mod crash_points;
 pub mod disk;
-#[doc(hidden)]
 pub mod event;
 mod failpoint;
 pub mod fault;
@@ -115,17 +115,12 @@ mod node;
 pub mod sandbox;
 pub mod schedule;
 mod shape;
-#[doc(hidden)]
 pub mod shard_connection;
 mod tcp_table;
 mod thread_stall;
 
 use partita_kernel::{fd_limit, procfs};
 
-#[doc(hidden)]
-pub use cluster::diagnostics;
-pub use cluster::{Cluster, ClusterError, check_names};
-#[doc(hidden)]
-pub use cluster::{NodeChange, hits, virtual_servers};
+pub use cluster::{Cluster, ClusterError, NodeChange, check_names, diagnostics, hits, virtual_servers};
 pub use network::{Endpoint, Interference, Jitter, Link, PortRole, Share};
 pub use node::{CommandSpec, Exit, ProcessState, UnexpectedExit};

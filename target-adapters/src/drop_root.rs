@@ -25,11 +25,9 @@ pub(crate) fn drop_root(why: &str) -> io::Result<bool> {
 }
 
 /// What follows `partita helper` to [run a command as a user](run_as_user). It can't be the name of a target.
-#[doc(hidden)]
 pub const AS_USER: &str = "as_user";
 
 /// Becomes a command, which follows a uid in these arguments. Returns only why it could not.
-#[doc(hidden)]
 pub fn run_as_user(arguments: &[String]) -> io::Error {
     let Some((Ok(uid), command @ [_, ..])) = arguments.split_first().map(|(uid, rest)| (uid.parse(), rest))
     else {

@@ -1,6 +1,8 @@
 //! The systems that Partita can test. Each has a module, and a line in `OTHERS`, which [`ALL`] includes. `partita_servers` is
 //! the adapter of Partita's own servers, and `definition` that of definition files.
 //!
+//! **This crate is internal to Partita.** It promises nothing, and may change in any release.
+//!
 //! [`partita_target`] describes what a target has to provide; its types are re-exported here. An adapter states its facts with
 //! `constant_methods_macro`, writes its client on `client_skeleton`, and lists its system's errors in an `error_table`. Only an error
 //! that the table calls definite becomes `fail`; any other is `info`. The remaining modules are helpers: `http`, `tcp`, `tls`,
@@ -40,24 +42,19 @@ use std::path::Path;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub use partita_target::{
-    Administrator, BoxFuture, Capability, Change, Changed, Checksum, Client, ClientError, ClientOptions,
-    ClusterTarget, CommandFault, Compatibility, Completion, DEFAULT_LIMIT, DEFAULT_NODES, Downgrade,
-    FaultCommands, LatencyDistribution, MESSAGES, Maintenance, MessageCounts, MessageNetwork, MessageStats,
-    Node, Observer, Options, ProcessEnv, Program, Reads, RecordedMessage, Relay, Remark, Request, Role,
-    RunDefaults, Start, Status, Target, TargetFacts, TwinStatus,
+    Administrator, BoxFuture, CLIENT_NAMES, Capability, Change, Changed, Checksum, Client, ClientError,
+    ClientOptions, ClusterTarget, CommandFault, Compatibility, Completion, Contents, DEFAULT_LIMIT,
+    DEFAULT_NODES, Downgrade, FaultCommands, LatencyDistribution, MESSAGES, Maintenance, MessageCounts,
+    MessageNetwork, MessageStats, Node, Observer, Options, ProcessEnv, Program, Reads, RecordedMessage,
+    Relay, Remark, Replica, ReplicaItem, Request, Role, RunDefaults, Start, Status, Target, TargetFacts,
+    TwinStatus,
 };
 
-#[doc(hidden)]
-pub use partita_target::{CLIENT_NAMES, Contents, Replica, ReplicaItem};
-
 pub use definition::shipped::{SHIPPED, Shipped};
-#[doc(hidden)]
 pub use drop_root::{AS_USER, run_as_user};
-#[doc(hidden)]
 pub use maelstrom::NAME as MAELSTROM;
 pub use maelstrom::is_reserved_name;
 pub use maelstrom::topology::TOPOLOGIES;
-#[doc(hidden)]
 pub use maelstrom::workloads as maelstrom_workloads;
 pub use tcp::resolve;
 
@@ -101,7 +98,6 @@ pub fn read(definition: &Path) -> Result<&'static dyn Target, String> {
 ///
 /// # Errors
 /// When it is a definition that says neither how nodes are started nor where they are.
-#[doc(hidden)]
 pub fn check_has_nodes(named: &str) -> Result<(), String> {
     if !is_definition(named) {
         return Ok(());
@@ -112,7 +108,6 @@ pub fn check_has_nodes(named: &str) -> Result<(), String> {
 }
 
 /// The command with which a definition asks for its system's version, if it has one.
-#[doc(hidden)]
 pub fn version_command(definition: &Path) -> Option<(Vec<String>, ProcessEnv)> {
     defined(definition).ok()?.version_command()
 }
@@ -121,7 +116,6 @@ pub fn version_command(definition: &Path) -> Option<(Vec<String>, ProcessEnv)> {
 ///
 /// # Errors
 /// When it is no definition, or is not valid with them.
-#[doc(hidden)]
 pub fn with_variables(
     target: &dyn Target,
     values: BTreeMap<String, String>,
@@ -134,7 +128,6 @@ pub fn with_variables(
 }
 
 /// Whether a target is a definition that says how many nodes it has.
-#[doc(hidden)]
 pub fn states_nodes(target: &dyn Target) -> bool {
     target.facts().definition.is_some_and(definition::states_nodes)
 }

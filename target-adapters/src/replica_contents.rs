@@ -4,7 +4,7 @@ use std::hash::{DefaultHasher, Hasher as _};
 use std::time::Duration;
 
 use partita_history::Value;
-use partita_target::padding;
+use partita_target::internal::padding;
 
 /// How long it may take to read all nodes.
 pub(crate) const READ_LIMIT: Duration = Duration::from_secs(20);

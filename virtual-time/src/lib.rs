@@ -1,5 +1,7 @@
 //! Runs unchanged programs in virtual time, so that a seed repeats exactly.
 //!
+//! **This crate is internal to Partita.** It promises nothing, and may change in any release.
+//!
 //! A program is unpredictable because the machine decides which thread runs when, what the clock shows, and which bytes are random.
 //! This crate takes over those decisions. It runs the programs of a cluster, its *nodes*, under ptrace:
 //!
@@ -89,21 +91,14 @@ mod traced;
 mod watchdog;
 mod world;
 
-#[doc(hidden)]
 pub use self::departure::Departure;
-#[doc(hidden)]
 pub use self::environment::link_folders;
-#[doc(hidden)]
 pub use self::faults::{Cut, Disk, Fate, Links, Refusal, Stalls, SyncDelay, Trap};
-#[doc(hidden)]
 pub use self::launch::{Launch, Pipes};
-#[doc(hidden)]
 pub use self::network::{Cause, Exchange, Message, Network, Sent};
-#[doc(hidden)]
 pub use self::supervisor::{Clock, Supervisor, since};
 
 /// Nanoseconds of virtual time since the cluster was made.
-#[doc(hidden)]
 pub type Time = i64;
 
 const MICROSECOND: Time = 1_000;
@@ -120,7 +115,6 @@ fn time(duration: std::time::Duration) -> Time {
 
 /// Why virtual time can't go on. It says nothing about the correctness of the node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[doc(hidden)]
 pub enum Stuck {
     /// A thread waits in a way that we don't handle. This has the name or the number of the system call.
     #[error(

@@ -1,13 +1,14 @@
 //! Workloads: the operations that clients perform, and the model that must explain their results. Each has a file, and a line
 //! in [`ALL`]. `builtin_definition` is the form in which they are declared; `key_rotation`, `rotating_register_groups` and `transactions` are shared helpers.
 //! `cold_keys` adds old data to those that overwrite registers.
+//!
+//! **This crate is internal to Partita.** Use it through `partita::workload`, where what the manual shows keeps working.
 
 mod agreement;
 mod bank;
 mod broadcast_and_crdts;
 mod builtin_definition;
 mod cas_chain;
-#[doc(hidden)]
 pub mod cold_keys;
 mod counter;
 mod echo;
@@ -19,14 +20,12 @@ mod long_fork;
 mod monotonic;
 mod multi_register;
 mod mvcc;
-#[doc(hidden)]
 pub mod ordered_map;
 mod queue;
 mod register;
 mod rotating_register_groups;
 mod set;
 mod settings;
-#[doc(hidden)]
 pub mod sql;
 mod transactions;
 mod txn_append;
@@ -131,7 +130,6 @@ pub const ALL: &[&dyn Workload] = &[
 
 /// The name of a workload that makes the same calls as this one, or more, and demands as much. A hunt that can run that needs
 /// no runs with this one.
-#[doc(hidden)]
 pub fn covered_by(workload: &dyn Workload) -> Option<&'static str> {
     let pairs = [
         (&register::PLAIN, &register::REGISTER),
@@ -178,7 +176,6 @@ pub fn shortfalls(workload: &dyn Workload, history: &History) -> Vec<String> {
 }
 
 /// The same for a workload that makes some calls seldom or never. Most are only missed if they fail again and again.
-#[doc(hidden)]
 pub fn shortfalls_on_map(history: &History, least: u64) -> Vec<String> {
     /// A fault may spoil a few calls in a row.
     const FAILURES_MAX: u64 = 10;
@@ -226,7 +223,6 @@ pub fn too_few(wanted: &[&str], history: &History, least: u64) -> Vec<String> {
 }
 
 /// The same, where one is enough of a function that is called only after the load, which has ended by `load_ns`.
-#[doc(hidden)]
 pub fn too_few_in_load(wanted: &[&str], history: &History, least: u64, load_ns: u64) -> Vec<String> {
     let mut ok: BTreeMap<&str, u64> = wanted.iter().map(|&f| (f, 0)).collect();
     let mut is_final = BTreeMap::new();

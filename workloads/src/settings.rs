@@ -24,13 +24,10 @@ pub struct Parameters {
     /// After how many writes a key is replaced by a new one. The values of each key then count from 1.
     pub max_writes_per_key: Option<u32>,
     /// The functions that the target offers, for a workload that calls as many as it can; `None` for all.
-    #[doc(hidden)]
     pub offered: Option<&'static [&'static str]>,
     /// Whether there is one node, and the generator is told of its restarts.
-    #[doc(hidden)]
     pub sees_restarts: bool,
     /// If keys may begin with any letter: a number that decides which.
-    #[doc(hidden)]
     pub key_spread: Option<u64>,
 }
 

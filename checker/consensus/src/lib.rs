@@ -1,4 +1,6 @@
-//! Checks the invariants of consensus on what the nodes of any implementation report. It is internal to Partita.
+//! Checks the invariants of consensus on what the nodes of any implementation report.
+//!
+//! **This crate is internal to Partita.** It promises nothing, and may change in any release.
 //!
 //! A [`Checker`] reads a trace (`docs/reference/traces.md`) in one pass, with bounded memory. [`samples`] does what is possible without one.
 //!
@@ -16,7 +18,6 @@ mod disk;
 mod entries;
 mod event;
 mod evidence;
-#[doc(hidden)]
 pub mod explain;
 mod group;
 mod invariants;
@@ -35,9 +36,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use self::event::{Event, Kind, Name};
 use self::group::{Group, Suspicion};
 use self::spelling::Slip;
-#[doc(hidden)]
 pub use self::transition::Transition;
-#[doc(hidden)]
 pub use self::window::GROUPS as GROUPS_MAX;
 
 /// A broken invariant.
@@ -71,7 +70,6 @@ pub struct Report {
 }
 
 /// Whether this line of a file is an event of a trace.
-#[doc(hidden)]
 pub fn is_event(line: &[u8]) -> bool {
     #[derive(serde::Deserialize)]
     struct Line {
@@ -211,14 +209,12 @@ impl Checker {
     }
 
     /// What the last line has shown a node to do, with Partita's name for that node if the trace gives it.
-    #[doc(hidden)]
     pub fn transition(&self) -> Option<(&str, Transition)> {
         let (group, name, transition) = self.transition.as_ref()?;
         Some((self.groups[*group].cluster.label(name), *transition))
     }
 
     /// The group of that transition. It is empty if the trace names none.
-    #[doc(hidden)]
     pub fn group_of_transition(&self) -> &str {
         self.transition
             .as_ref()
@@ -226,26 +222,22 @@ impl Checker {
     }
 
     /// Whether it names no group, although one process has begun several logs.
-    #[doc(hidden)]
     pub fn may_mix_groups(&self) -> bool {
         self.starts_twice && self.positions.is_empty()
     }
 
     /// Whether the trace has what it takes to tell [`Transition::Truncated`].
-    #[doc(hidden)]
     pub fn shows_truncations(&self) -> bool {
         let shows = |it: &Group| it.cluster.is_raft() && it.cluster.has(evidence::START | evidence::LOG);
         self.malformed.is_none() && self.rewound.is_none() && self.groups.iter().any(shows)
     }
 
     /// Whether the [report](Checker::report) has a violation.
-    #[doc(hidden)]
     pub fn is_broken(&self) -> bool {
         self.broken().next().is_some()
     }
 
     /// The invariants that are broken so far, in the order of the trace, each with the node that broke it and its group.
-    #[doc(hidden)]
     pub fn broken(&self) -> impl Iterator<Item = (&'static str, &str, &str)> {
         let proved = self.proved().filter(|it| self.slip_before(it.1).is_none());
         proved.map(|(group, it)| {
@@ -279,7 +271,6 @@ impl Checker {
     }
 
     /// The names that have been the `n` of an event.
-    #[doc(hidden)]
     pub fn writers(&self) -> impl Iterator<Item = &str> {
         self.groups
             .iter()
@@ -288,13 +279,11 @@ impl Checker {
     }
 
     /// The first skipped line that resembles each kind of event, with what is wrong with it.
-    #[doc(hidden)]
     pub fn slips(&self) -> impl Iterator<Item = (u64, &str)> {
         self.slips.iter().map(|it| (it.line, it.why.as_str()))
     }
 
     /// The steps that break an invariant unless the design allows for them, each with the condition on which it is safe.
-    #[doc(hidden)]
     pub fn doubtful_steps(&self) -> impl Iterator<Item = (&Violation, &'static str)> {
         self.shown()
             .filter_map(|(_, it)| Some((&it.violation, it.safe_if?)))

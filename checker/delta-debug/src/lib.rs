@@ -26,7 +26,6 @@
 ///
 /// `is_spent` is asked before each try, and ends the search with the shortest failing list so far. If it never does, the
 /// result is 1-minimal.
-#[doc(hidden)]
 pub fn shrink<T: Clone>(
     items: Vec<T>,
     is_spent: impl Fn() -> bool,
@@ -55,7 +54,6 @@ pub fn shrink<T: Clone>(
 /// Proposes candidates, from large groups down to one round of single items. The caller tries them, and says what came of it.
 ///
 /// It does not repeat the last round, as `shrink` does: where a try is a whole run, the caller knows better whether that pays.
-#[doc(hidden)]
 #[derive(Debug)]
 pub struct Shrinker<T> {
     kept: Vec<T>,

@@ -114,7 +114,6 @@ impl FaultSpans {
 
 impl FaultEvent {
     /// When this phase began, and when its probe had ended.
-    #[doc(hidden)]
     pub fn between(&self) -> Between {
         match self.value.started {
             0 => (self.time, self.time),

@@ -29,7 +29,6 @@ pub use micro_op::{MicroOp, MicroOps};
 pub use operation::{Moment, Operation, Outcome};
 pub use operation_view::Row;
 pub use pairing_error::PairingError;
-#[doc(hidden)]
 pub use passed_over::{Meaning, Suspect};
 
 use interner::{ABSENT, Interner, NULL};
@@ -129,10 +128,8 @@ pub struct Dialect {
     /// Clients that are not in it wrote to the same keys.
     pub lacks_clients: bool,
     /// The only sign of such clients is values that nobody in it wrote, which the system may as well have made up.
-    #[doc(hidden)]
     pub may_be_whole: bool,
     /// One of its files could not be read to its end.
-    #[doc(hidden)]
     pub is_damaged: bool,
 }
 
@@ -157,10 +154,8 @@ pub struct History {
     pub notes: Vec<String>,
     /// What of the input is missing or was not understood, and could hide a violation; a clause each. Any of these makes a
     /// pass weak.
-    #[doc(hidden)]
     pub doubts: Vec<String>,
     /// The function of each event of another tool's nemesis, after its position as it was read.
-    #[doc(hidden)]
     pub nemesis: Vec<(u32, String)>,
     pub(crate) dialect: Dialect,
     events: u32,
@@ -445,7 +440,6 @@ impl History {
     }
 
     /// Overrules the reader's guess that clients are missing.
-    #[doc(hidden)]
     pub fn assume_all_clients(&mut self) {
         self.dialect.lacks_clients = false;
     }

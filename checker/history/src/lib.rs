@@ -1,5 +1,7 @@
 //! Histories of operations and faults: the data that all of Partita shares.
 //!
+//! **This crate is internal to Partita.** Use it through `partita_checker::history`, where what the manual shows keeps working.
+//!
 //! - [`Value`]: an argument or result; any JSON or EDN value.
 //! - [`Event`]: one line of a history: a client's invocation or completion ([`OpEvent`]), or a phase of a
 //!   fault ([`FaultEvent`]).
@@ -16,22 +18,18 @@
 //! is unknown: the operation may take effect at any later time, or never.
 
 mod cause;
-#[doc(hidden)]
 pub mod disk_loss;
 pub mod event;
-#[doc(hidden)]
 pub mod fault_span;
 pub mod format;
 #[cfg(any(test, fuzzing))]
 pub mod fuzzing;
 pub mod history;
 pub mod object;
-#[doc(hidden)]
 pub mod ordered_map;
 mod units_and_escaping;
 pub mod value;
 
-#[doc(hidden)]
 pub use cause::Cause;
 pub use event::{
     ClockChange, DirectedLink, Event, EventType, FaultEffect, FaultEvent, FaultOutcome, FaultPhase,

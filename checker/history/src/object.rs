@@ -58,7 +58,6 @@ pub struct Signature {
 pub const CRASH: &str = "crash";
 
 /// In place of a type of object: the calls that must change nothing. The target names them.
-#[doc(hidden)]
 pub const MAINTENANCE: &str = "maintenance";
 
 const UPDATE: Signature = Signature {
@@ -104,7 +103,6 @@ pub fn signature(f: &str) -> Signature {
 }
 
 /// The signature of the function with this name in this type of object.
-#[doc(hidden)]
 pub fn signature_in(object: &str, f: &str) -> Signature {
     match object == ORDERED_MAP.name {
         true => signature_among([&ORDERED_MAP], f),

@@ -11,11 +11,9 @@ pub const RESTART: &str = "restart";
 /// The same after a clean close.
 pub const REOPEN: &str = "reopen";
 /// The process number under which a run records both. No client gets that far.
-#[doc(hidden)]
 pub const RESTARTER: u64 = 1_000_000_000;
 
 /// What people call a process: `client 4`, or `restarts` for [`RESTARTER`].
-#[doc(hidden)]
 pub fn process_name(process: u64) -> String {
     match process {
         RESTARTER => "restarts".to_owned(),
@@ -29,7 +27,6 @@ pub const MAINTAIN: &str = "maintain";
 pub const SPACE: &str = "space";
 
 /// The functions that change the map.
-#[doc(hidden)]
 pub const WRITES: [&str; 9] = [
     "put",
     "delete",
@@ -43,12 +40,10 @@ pub const WRITES: [&str; 9] = [
 ];
 
 /// The member of a restart's argument that lists the writes which may bypass the store's log.
-#[doc(hidden)]
 pub const BYPASS_LOG: &str = "bypass_log";
 
 /// Whether a write may survive the restart with this argument, though earlier writes are lost. Unless the argument says otherwise,
 /// those may that engines commonly keep in files of their own.
-#[doc(hidden)]
 pub fn may_bypass_log(restart: &Value, f: &str) -> bool {
     match restart.member(BYPASS_LOG) {
         Value::List(calls) => calls.iter().any(|it| matches!(it, Value::Str(it) if it == f)),

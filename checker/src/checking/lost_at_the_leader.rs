@@ -100,7 +100,6 @@ pub(super) fn rename(analysis: &mut Analysis, history: &History) {
 
 impl Analysis {
     /// The anomalies for people to read: without a stale read that is also listed as a lost write.
-    #[doc(hidden)]
     pub fn distinct_anomalies(&self) -> impl Iterator<Item = &Anomaly> {
         self.anomalies.iter().filter(|it| {
             let repeats =

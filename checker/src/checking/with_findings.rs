@@ -231,7 +231,6 @@ const JUDGED_AGAIN: [&str; 8] = [
 ];
 
 /// The findings for a result that was stored without them. Its verdict stands; none if they would contradict it.
-#[doc(hidden)]
 pub fn findings_of_old_run(history: &History, stored: &Analysis) -> Option<Findings> {
     let model = Model::by_name(&stored.model)?;
     // Every run began with empty objects, and had no other option that these checks depend on.

@@ -49,15 +49,12 @@ pub struct Findings {
     pub permanent_loss: Option<String>,
     /// The first violation of each key that is not linearizable, and the stale reads of registers, by their ends. Of those that ended
     /// close together, only the first.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub wrong_answers: Vec<OpId>,
     /// For a store with revisions, along which its anomalies are drawn: what its watches delivered around them.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub watches: Option<Vec<WatchExcerpt>>,
     /// For the model `sql`: the test case of each anomaly.
-    #[doc(hidden)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub lives: Vec<SqlLife>,
 }
@@ -80,7 +77,6 @@ pub struct AnomalyCount {
 }
 
 /// The names of the [`Findings::details`] of built-in checks.
-#[doc(hidden)]
 pub mod detail {
     pub const FINAL_READS: &str = "final_reads";
     pub const ACCEPTABLE: &str = "acceptable";
@@ -98,7 +94,6 @@ impl Findings {
     }
 
     /// A quantile, from 0 to 1, of the latencies of the listed items with such a fate.
-    #[doc(hidden)]
     pub fn latency_ms(&self, is_wanted: impl Fn(Fate) -> bool, quantile: f64) -> Option<u64> {
         let items = self.items.iter().filter(|it| is_wanted(it.fate));
         quantile_of(
@@ -127,7 +122,6 @@ impl Findings {
     }
 
     /// Takes back all that claims a violation, for a verdict that claims none.
-    #[doc(hidden)]
     pub fn withdraw_violations(&mut self) {
         self.kinds.retain(|kind| kind.is_allowed);
         self.wrong_answers.clear();

@@ -16,7 +16,6 @@ const LIST_MAX: usize = 1_000;
 
 impl Findings {
     /// The form that is stored. Counts stay exact, and so does the greatest value of each lane.
-    #[doc(hidden)]
     #[must_use]
     pub fn bounded(&self) -> Findings {
         let mut items: Vec<&Item> = self.items.iter().collect();

@@ -4,7 +4,6 @@ use partita_history::OpId;
 use partita_sql_checker::Violation;
 use serde::{Deserialize, Serialize};
 
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SqlLife {
     /// The culprit of its anomaly.

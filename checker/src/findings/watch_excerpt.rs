@@ -4,7 +4,6 @@ use partita_history::{OpId, Value};
 use serde::{Deserialize, Serialize};
 
 /// The surroundings of one violation on a watch.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct WatchExcerpt {
@@ -23,7 +22,6 @@ pub struct WatchExcerpt {
 }
 
 /// An event; without a key, a progress notification.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct WatchEvent {

@@ -87,7 +87,6 @@ pub struct Finding {
 
 impl Finding {
     /// Whether a failure that it names may have taken an item away.
-    #[doc(hidden)]
     pub fn may_explain_a_loss(&self, history: &History) -> bool {
         self.operations
             .iter()

@@ -218,7 +218,6 @@ impl Online {
 
     /// Is a violation reported at the first event that shows one? A check of the whole history gives the end of an example, and
     /// may choose an earlier example from a longer history.
-    #[doc(hidden)]
     pub fn finds_shortest_prefix(&self) -> bool {
         self.prefixes.is_none()
     }

@@ -154,7 +154,6 @@ pub trait Specification: Typed + Send + Sync {
     }
 
     /// A stricter specification for the object that has just these operations, if they rule out what this one must allow.
-    #[doc(hidden)]
     fn informed_by(&self, history: &History, operations: &[OpId]) -> Option<Box<dyn Specification>> {
         let _ = (history, operations);
         None
@@ -175,13 +174,11 @@ pub trait Specification: Typed + Send + Sync {
     }
 
     /// Whether a history stays linearizable without an operation of this class.
-    #[doc(hidden)]
     fn only_reads(&self, class: &OpClass) -> bool {
         self.is_observer(class)
     }
 
     /// False only if an operation of this class can depend neither on this state nor on any that is built on it.
-    #[doc(hidden)]
     fn may_see(&self, state: &Value, class: &OpClass) -> bool {
         let _ = (state, class);
         true
@@ -198,7 +195,6 @@ pub trait Specification: Typed + Send + Sync {
     fn step(&self, state: &Value, class: &OpClass) -> Option<Value>;
 
     /// As [`step`](Specification::step), for a state that the history may never have been in; none if there is no answer.
-    #[doc(hidden)]
     fn try_step(&self, state: &Value, class: &OpClass) -> Option<Option<Value>> {
         Some(self.step(state, class))
     }

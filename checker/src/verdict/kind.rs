@@ -3,7 +3,6 @@
 use partita_transactions::{AnomalyKind as OfTransactions, Cycle, ExtraOrder};
 
 /// Kinds that one bug can cause in turn: a lost write may be a stale read the next time, or a list that became shorter.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum AnomalyFamily {
@@ -29,7 +28,6 @@ pub enum AnomalyFamily {
 macro_rules! kinds {
     ($($family:ident { $($kind:ident = $name:literal,)* })*) => {
         /// What an [`Anomaly`](super::Anomaly) is.
-        #[doc(hidden)]
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[non_exhaustive]
         pub enum AnomalyKind {

@@ -12,7 +12,6 @@ use serde::{Deserialize, Serialize};
 
 use self::anomaly_operations::Involved;
 use self::isolation::Isolation;
-#[doc(hidden)]
 pub use self::kind::{AnomalyFamily, AnomalyKind};
 use self::severity::Severity;
 
@@ -191,7 +190,6 @@ impl Anomaly {
     }
 
     /// What its name stands for.
-    #[doc(hidden)]
     pub fn kind(&self) -> AnomalyKind {
         AnomalyKind::named(&self.name)
     }
@@ -202,7 +200,6 @@ impl Anomaly {
     }
 
     /// Whether it says that acknowledged data of a single object is gone.
-    #[doc(hidden)]
     pub fn is_loss(&self) -> bool {
         self.kind().is_loss()
     }

@@ -67,7 +67,6 @@ pub enum AnomalyKind {
 
 impl AnomalyKind {
     /// All kinds.
-    #[doc(hidden)]
     pub fn all() -> impl Iterator<Item = AnomalyKind> {
         use AnomalyKind as Kind;
         let plain = [

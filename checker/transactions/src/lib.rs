@@ -1,5 +1,7 @@
 //! Checks a history of transactions for anomalies, and reports which isolation levels it satisfies.
 //!
+//! **This crate is internal to Partita.** Use it through `partita_checker::transactions`, where what the manual shows keeps working.
+//!
 //! A transaction is an operation `txn`. Its value is a list of micro-operations: `["append", "x", 1]` and `["r", "x", null]` on
 //! lists, `["w", "x", 1]` and `["r", "x", null]` on registers. Its result is the same list, with what was read.
 //! `["w", "x", null]` deletes a register.

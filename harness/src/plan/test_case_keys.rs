@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use partita_history::Value;
-use partita_target::keys::{self, Keys};
+use partita_target::internal::keys::{self, Keys};
 
 /// The keys of the steps so far: their bytes by their names.
 #[derive(Default)]

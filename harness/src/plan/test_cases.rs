@@ -9,7 +9,7 @@ use partita_generator::settings::Settings;
 use partita_history::ordered_map::{self, MAINTAIN, REOPEN, SPACE};
 use partita_history::{Cause, Value};
 use partita_nemesis::fault::{self, Fault};
-use partita_target::padding::Padding;
+use partita_target::internal::padding::Padding;
 use partita_targets::Target;
 use partita_workloads::Workload;
 use partita_workloads::ordered_map::test_case::Offer;

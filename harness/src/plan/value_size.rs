@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use anyhow::{anyhow, bail};
 use partita_history::object;
-use partita_target::padding::{BYTES_MIN, Padding};
+use partita_target::internal::padding::{BYTES_MIN, Padding};
 use partita_targets::Target;
 use serde::{Deserialize, Serialize};
 

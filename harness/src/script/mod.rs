@@ -19,7 +19,7 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 use anyhow::{Context, bail};
 use partita_checker::Model;
 use partita_history::{Operation, Outcome, Value};
-pub(crate) use partita_target::script_modules as modules;
+pub(crate) use partita_target::internal::script_modules as modules;
 use partita_workloads::Workload;
 use serde::{Deserialize, Serialize};
 

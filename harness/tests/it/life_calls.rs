@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use partita_generator::random;
-use partita_target::keys;
+use partita_target::internal::keys;
 use partita_workloads::ordered_map::test_case::{Offer, Step, draw};
 use serde_json::json as object;
 

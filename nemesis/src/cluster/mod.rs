@@ -4,7 +4,6 @@ mod command_faults;
 mod corrupted_nodes;
 mod cut_short;
 pub mod diagnostics;
-#[doc(hidden)]
 pub mod hits;
 mod link_faults;
 mod milestones;
@@ -18,7 +17,6 @@ mod test_cases;
 mod through_agents;
 mod twin;
 mod virtual_cluster;
-#[doc(hidden)]
 pub mod virtual_servers;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -37,7 +35,6 @@ use tokio::time::Instant;
 use self::command_faults::InForce;
 use self::corrupted_nodes::CorruptedNodes;
 pub use self::node_names::check_names;
-#[doc(hidden)]
 pub use self::restarts::NodeChange;
 pub(crate) use self::twin::Twin;
 use crate::namespaces::NetnsThread;

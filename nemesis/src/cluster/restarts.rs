@@ -7,7 +7,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use partita_target::LOG_START_FILE;
-use partita_target::stack_trace::Trace;
+use partita_target::internal::stack_trace::Trace;
 use tokio::sync::MutexGuard;
 use tokio::time::{Instant, timeout};
 
@@ -15,7 +15,6 @@ use super::{Cluster, ClusterError, UnexpectedExit};
 use crate::node::{OsError, ProcessState};
 
 /// What Partita has done to a node.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub enum NodeChange {
     Started,

@@ -30,7 +30,6 @@ impl Tempo {
     };
 }
 
-#[doc(hidden)]
 impl Cluster {
     /// From now on, faults wait no longer than they must: the client does not go on without them.
     pub fn begin_test_cases(&self) {

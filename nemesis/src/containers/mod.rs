@@ -245,7 +245,6 @@ impl Container {
     }
 
     /// What to tell the user if its port takes no connection.
-    #[doc(hidden)]
     pub fn wrong_port(&self) -> String {
         let (Name { kind, name, .. }, port) = (&self.name, self.port);
         let others = self.declared_ports.iter().filter(|&&other| other != port);

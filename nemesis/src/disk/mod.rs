@@ -62,7 +62,6 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use corruption::{Damage, DamageKind, files};
-#[doc(hidden)]
 pub use crash_point::CrashPoint;
 pub(crate) use crash_point::{FileCall, Previous, Words};
 pub(crate) use damage_in_turn::DamageTurns;
@@ -77,9 +76,7 @@ pub use fuse_or_seccomp::DiskSupport;
 pub(crate) use fuse_or_seccomp::{Disk, detect, impossible, mechanism, why_not_strict};
 pub(crate) use io_error::IoError;
 pub(crate) use io_faults::{Calls, Hits, IoFault};
-#[doc(hidden)]
 pub use recording::{RecordedCall, Recording, Replay, Tree};
-#[doc(hidden)]
 pub use rules::Extent;
 pub(crate) use rules::SECTOR;
 pub(crate) use seccomp_disk::SyncInterceptor;

@@ -17,19 +17,16 @@ pub trait ClusterOperator: Send + Sync {
     fn change(&self, change: Change) -> BoxFuture<'_, Changed>;
 
     /// How nodes become members.
-    #[doc(hidden)]
     fn member_facts(&self) -> MemberFacts {
         MemberFacts::default()
     }
 
     /// Whether a node that was started without data should give a status before it is added.
-    #[doc(hidden)]
     fn awaits_joining_nodes(&self) -> bool {
         false
     }
 
     /// Gives a node that is not a member another address for its peers, from its next start without data.
-    #[doc(hidden)]
     fn move_node(&self, node: usize) -> Result<(), String> {
         let _ = node;
         Err("the target has no call for it".into())
@@ -37,25 +34,21 @@ pub trait ClusterOperator: Send + Sync {
 
     /// Like [`start_anew`](ClusterOperator::start_anew), but a process that does nothing stands in for the node. So no other fault can
     /// start its program.
-    #[doc(hidden)]
     fn park(&self, node: usize) -> BoxFuture<'_, Result<i32, String>> {
         self.start_anew(node)
     }
 
     /// Does what an operator can to make the leader drop the entries that its log has now. Returns whether it should have none left.
-    #[doc(hidden)]
     fn truncate_log(&self, leader: usize) -> BoxFuture<'_, bool> {
         let _ = leader;
         Box::pin(async { false })
     }
 
     /// Whether a member that has lost its disk must be removed and added again.
-    #[doc(hidden)]
     fn replaces_lost_disks(&self) -> bool {
         false
     }
 
-    #[doc(hidden)]
     fn rewinder(&self) -> Option<&dyn Rewinder> {
         None
     }
@@ -64,7 +57,6 @@ pub trait ClusterOperator: Send + Sync {
     fn settling(&self) -> Duration;
 
     /// A transfer for which `leader` is asked first. Also returns the node that gave the answer, if that is known.
-    #[doc(hidden)]
     fn transfer_from(&self, leader: usize, to: Option<usize>) -> BoxFuture<'_, (Changed, Option<usize>)> {
         let _ = leader;
         Box::pin(async move { (self.change(Change::Transfer(to)).await, None) })
@@ -117,7 +109,6 @@ pub trait ClusterOperator: Send + Sync {
 }
 
 /// An operator who can take the cluster back to an earlier state.
-#[doc(hidden)]
 pub trait Rewinder: Sync {
     fn restores_online(&self) -> bool;
 

@@ -78,19 +78,14 @@ pub struct FaultFacts {
     #[doc(hidden)]
     pub units: &'static [(&'static str, Unit)],
     /// Whether it makes a node forget what it has promised, without a trace. Most protocols don't survive that, so it is in no set.
-    #[doc(hidden)]
     pub breaks_promises: bool,
     /// Whether it may kill a node, and start it on the files that are left.
-    #[doc(hidden)]
     pub crashes: bool,
     /// The shapes that Jepsen draws, if it has this fault. `--nemesis-flip-flop` prefers them.
-    #[doc(hidden)]
     pub jepsen_shapes: &'static [&'static str],
     /// Whether it is possible for Maelstrom's nodes in virtual time.
-    #[doc(hidden)]
     pub in_virtual_time: bool,
     /// Whether it is impossible for servers in virtual time.
-    #[doc(hidden)]
     pub needs_real_time: bool,
 }
 

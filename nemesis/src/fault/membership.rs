@@ -73,7 +73,6 @@ const REMOVAL: Setting = Setting {
 };
 
 /// The shapes on request of this fault that a hunt may draw, since the target is known to survive them.
-#[doc(hidden)]
 pub fn further_shapes(fault: &dyn Fault, facts: MemberFacts) -> impl Iterator<Item = String> {
     let all = nodes::MEMBERSHIP_ON_REQUEST
         .defs
@@ -90,7 +89,6 @@ pub fn further_shapes(fault: &dyn Fault, facts: MemberFacts) -> impl Iterator<It
 }
 
 /// Why a target could not add the nodes again that this shape of a fault removes from a cluster of this size; `None` if it could.
-#[doc(hidden)]
 pub fn why_no_return(fault: &dyn Fault, shape: &str, nodes: usize, facts: MemberFacts) -> Option<String> {
     let leaves_one = fault.name() == MEMBERSHIP.name && (shape == "grow" || nodes == 2);
     (leaves_one && facts.needs_two_to_grow).then(|| {

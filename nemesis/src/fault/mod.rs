@@ -89,29 +89,21 @@ use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Settings;
 pub use partita_target::{BoxFuture, Capability, Change, Changed, Maintenance, Status};
 
-#[doc(hidden)]
-pub use self::admin_interface::NO_REPLICA;
-pub use self::admin_interface::{ClusterOperator, Rewinder};
+pub use self::admin_interface::{ClusterOperator, NO_REPLICA, Rewinder};
 pub use self::facts::FaultFacts;
 pub(crate) use self::injection_context::counts_from_start;
 pub use self::injection_result::{Healed, Injected};
-pub use self::membership::restore_members;
-#[doc(hidden)]
-pub use self::membership::{further_shapes, why_no_return};
+pub use self::membership::{further_shapes, restore_members, why_no_return};
 pub use self::named_sets::{SETS, Set};
-#[doc(hidden)]
 pub use self::power_cut::loss;
 pub use self::registry::{add, all, find, find_with};
-#[doc(hidden)]
 pub use self::roles::{is_built_in, possible, roles};
 pub(crate) use self::settings::named_group;
 pub use self::settings::{Allowed, Setting, check};
 use crate::cluster::Cluster;
 pub use crate::failpoint::Failpoint;
 use crate::sandbox::NetworkKind;
-pub use crate::shape::{CLIENTS, Shape, ShapeFacts, common_shapes, split_role};
-#[doc(hidden)]
-pub use crate::shape::{NODE_WORDS, names_by_role};
+pub use crate::shape::{CLIENTS, NODE_WORDS, Shape, ShapeFacts, common_shapes, names_by_role, split_role};
 use crate::shape::{is_grudge, parse_grudge, too_few};
 
 /// All built-in faults.
@@ -185,7 +177,6 @@ pub trait ClusterObserver: Send + Sync {
 
     /// Chooses the Raft group that roles, statuses and changes are about, unless it is `named`. It stays while the result is held, so
     /// faults that overlap share one. `None` if the cluster has no groups. The error says why the named one can't be had.
-    #[doc(hidden)]
     fn draw_group(&self, seed: u64, named: Option<&str>) -> Result<Option<Arc<str>>, String> {
         let _ = seed;
         named.map_or(Ok(None), |_| Err("the target names no groups".into()))
@@ -252,7 +243,8 @@ pub trait Fault: Sync {
     /// The shapes that it comes in.
     fn shapes(&self) -> &'static [Shape];
 
-    /// What it needs, and how it is planned. It is asked for repeatedly, so it should be cheap.
+    /// What it needs, and how it is planned. It is asked for repeatedly, so it should be cheap. By default, a fault whose
+    /// name begins with `clock-` is a clock fault.
     fn facts(&self) -> FaultFacts {
         FaultFacts {
             category: Category::by_name(self.name()),

@@ -9,7 +9,6 @@ use partita_generator::possible_fault::{FaultRole, PossibleFault, PossibleShape,
 use super::{Capability, Category, Fault, FaultFacts};
 
 /// What a fault is good for.
-#[doc(hidden)]
 pub fn roles(fault: &dyn Fault) -> Vec<FaultRole> {
     let facts = fault.facts();
     match facts.roles {
@@ -19,7 +18,6 @@ pub fn roles(fault: &dyn Fault) -> Vec<FaultRole> {
 }
 
 /// A fault in these shapes, as the generator takes it.
-#[doc(hidden)]
 pub fn possible(fault: &dyn Fault, shapes: impl IntoIterator<Item = impl Into<String>>) -> PossibleFault {
     let shape = |name: String| {
         let facts = fault.shape_facts(&name);
@@ -53,7 +51,6 @@ pub fn possible(fault: &dyn Fault, shapes: impl IntoIterator<Item = impl Into<St
 
 /// Neither test is enough alone. A definition's fault may have the name of a built-in one. A user's fault may start from the facts of
 /// a built-in one, and change them so that the stated roles are wrong.
-#[doc(hidden)]
 pub fn is_built_in(fault: &dyn Fault) -> bool {
     fault.facts().roles.is_some() && super::registry::built_in().any(|ours| ours.name() == fault.name())
 }

@@ -128,7 +128,7 @@ impl RemoteNode {
             return Ok(self.translate_text(word));
         };
         let to = Path::new("folder").join(within);
-        for module in partita_target::script_modules::with_modules(file.clone()) {
+        for module in partita_target::internal::script_modules::with_modules(file.clone()) {
             self.copy(&module, to.with_file_name(module.file_name().unwrap_or_default()))?;
         }
         // A relative path means the same there, and may not be meant as a path at all.

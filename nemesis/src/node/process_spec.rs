@@ -9,7 +9,7 @@ use std::process::ExitStatus;
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
-use partita_target::stack_trace::Trace;
+use partita_target::internal::stack_trace::Trace;
 use serde::{Deserialize, Serialize};
 
 /// How to start a node.
@@ -33,7 +33,6 @@ pub struct CommandSpec {
 
 impl CommandSpec {
     /// A process that does nothing. While it takes a node's place, no fault can start the node's program.
-    #[doc(hidden)]
     pub fn stand_in() -> CommandSpec {
         let idle = CommandSpec {
             program: "sleep".into(),
@@ -76,7 +75,6 @@ impl Exit {
     }
 
     /// How the server has ended, if this is the exit of a shell script around it.
-    #[doc(hidden)]
     pub fn unwrapped(self) -> Exit {
         self.code().map_or(self, Exit::of_code)
     }

@@ -150,7 +150,6 @@ pub struct Sandbox {
 
 impl Sandbox {
     /// For a controller in virtual time, whose supervisor has entered the namespaces.
-    #[doc(hidden)]
     pub fn of_controller() -> Option<Sandbox> {
         Some(Sandbox {
             kind: NetworkKind::Switch,
@@ -200,7 +199,6 @@ impl Sandbox {
     }
 
     /// Whether mounts made here are invisible to the host.
-    #[doc(hidden)]
     pub fn has_own_mounts(&self) -> bool {
         self.isolation.is_some()
     }

@@ -46,7 +46,6 @@ pub struct ShapeFacts {
     /// Whether it keeps a node away until that needs a snapshot.
     pub awaits_snapshot: bool,
     /// Whether its injection has further steps, which may hit other nodes than its victims.
-    #[doc(hidden)]
     pub has_steps: bool,
     /// The fewest nodes of a role that it can be aimed at, as in `one@broker`; `None` if it takes no role.
     pub min_nodes_of_role: Option<usize>,

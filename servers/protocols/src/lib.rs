@@ -32,7 +32,6 @@ pub mod codec;
 mod common;
 pub mod config;
 pub mod defect;
-#[doc(hidden)]
 pub mod described;
 pub mod durable;
 pub mod facts;
@@ -45,7 +44,6 @@ pub mod raft;
 pub mod registry;
 pub mod snapshot_transfer;
 pub mod store;
-#[doc(hidden)]
 pub mod trace;
 pub mod viewstamped;
 pub mod zab;

@@ -302,19 +302,16 @@ pub trait Protocol: Sized {
     }
 
     /// The kind of a message in one word, for sequence diagrams.
-    #[doc(hidden)]
     fn kind_of_message(message: &Self::Message) -> Option<&'static str> {
         message.coded_variant()
     }
 
     /// A message as people read it, or each message of a batch. Without any, traces show its `Debug` form.
-    #[doc(hidden)]
     fn describe(_message: &Self::Message) -> Vec<Described> {
         Vec::new()
     }
 
     /// A tracer for one process, if the format of traces covers this protocol.
-    #[doc(hidden)]
     fn tracer(_config: &Config) -> Option<Result<Tracer<Self>, trace::Error>> {
         None
     }

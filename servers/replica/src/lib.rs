@@ -1,5 +1,7 @@
 //! Runs a protocol core as a process, with sockets, a write-ahead log and a client API.
 //!
+//! **This crate is internal to Partita.** It promises nothing, and may change in any release.
+//!
 //! - `options`: a node's command-line options.
 //! - `run`: assembles the parts, and runs until something fails.
 //! - `driver`: the one task that owns the core and the store. Everything else reaches it through one queue.

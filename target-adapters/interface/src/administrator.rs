@@ -67,7 +67,6 @@ pub trait Administrator: Send + Sync {
     fn change(&self, change: Change) -> BoxFuture<'_, Changed>;
 
     /// Does what an operator can to make the leader drop the entries that its log has now. Returns whether it should have none left.
-    #[doc(hidden)]
     fn truncate_log(&self, leader: usize) -> BoxFuture<'_, bool> {
         Box::pin(async move {
             self.change(Change::Snapshot(leader)).await;
@@ -76,7 +75,6 @@ pub trait Administrator: Send + Sync {
     }
 
     /// A transfer for which `leader` is asked first. Also returns the node that gave the answer, if that is known.
-    #[doc(hidden)]
     fn transfer_from(&self, leader: usize, to: Option<usize>) -> BoxFuture<'_, (Changed, Option<usize>)> {
         let _ = leader;
         Box::pin(async move { (self.change(Change::Transfer(to)).await, None) })

@@ -9,7 +9,6 @@ use crate::BoxFuture;
 
 /// The function by which the server of an ordered map opens a second store, reads it and closes it. Its argument is `{"directory": PATH}`.
 /// Its result has a pair for each space: the name, or null without spaces, and the entries as a `scan` returns them.
-#[doc(hidden)]
 pub const RECOVER: &str = "recover";
 
 /// One logical client. It performs one operation at a time.
@@ -100,7 +99,6 @@ impl Completion {
     pub const NO_RESULT: &str = Cause::NoResult.words();
 
     /// The start of the error of an operation whose reply has no status of HTTP, and is not listed in the definition.
-    #[doc(hidden)]
     pub const UNLISTED: &str = "a reply that the definition does not list";
 
     /// The operation happened.

@@ -14,7 +14,6 @@ pub enum Remark {
     /// A node is not going to start, so there is no need to wait for it.
     NoStart(String),
     /// A pointer of a definition has fitted no response so far.
-    #[doc(hidden)]
     UnfitPointer {
         /// Names the pointer, and quotes a response.
         text: String,

@@ -1,5 +1,7 @@
 //! What Partita needs to know about a system in order to test it.
 //!
+//! **This crate is internal to Partita.** Use it through `partita::target`, where what the manual shows keeps working.
+//!
 //! A [`Target`] is one system under test. It gives the command that starts a node, and makes:
 //! - a [`Client`] for each logical process of a test, which performs operations;
 //! - an [`Observer`], which asks nodes for their [`Status`];
@@ -120,20 +122,12 @@ mod administrator;
 mod client;
 mod command_fault;
 mod diagnostics;
-#[doc(hidden)]
-pub mod keys;
+pub mod internal;
 mod node_role;
 mod options;
-#[doc(hidden)]
-pub mod padding;
-#[doc(hidden)]
 mod procedures;
 mod recorded_message;
 mod relay;
-#[doc(hidden)]
-pub mod script_modules;
-#[doc(hidden)]
-pub mod stack_trace;
 mod status_observer;
 mod target;
 mod target_facts;
@@ -144,33 +138,26 @@ use std::net::SocketAddr;
 use std::pin::Pin;
 
 pub use administrator::{Administrator, Capability, Change, Changed, Maintenance};
-#[doc(hidden)]
-pub use client::RECOVER;
-pub use client::{Client, ClientOptions, Completion, Reads, Request};
+pub use client::{Client, ClientOptions, Completion, RECOVER, Reads, Request};
 pub use command_fault::{CommandFault, FaultCommands};
 pub use diagnostics::Remark;
-#[doc(hidden)]
-pub use node_role::Restart;
-pub use node_role::Role;
+pub use node_role::{Restart, Role};
 pub use options::{LatencyDistribution, Options};
 pub use partita_history::{Outcome, Value};
-#[doc(hidden)]
 pub use procedures::{ProcedureCommands, ProcedureFacts, ProcedureStep, StepCommand, StepPlace};
 pub use recorded_message::{
     ASSERTIONS_VARIABLE, CLIENT_NAMES, LOG_START_FILE, LOG_TIMES, LOST_MESSAGES, MESSAGES, RecordedMessage,
 };
-pub use relay::{MessageCounts, MessageNetwork, MessageStats, Relay, TwinStatus};
-#[doc(hidden)]
-pub use relay::{Sent, Step, Wake};
-#[doc(hidden)]
-pub use status_observer::{ByGroup, Contents, Replica, ReplicaItem, of_only_group};
-pub use status_observer::{Checksum, Observer, Status};
+pub use relay::{MessageCounts, MessageNetwork, MessageStats, Relay, Sent, Step, TwinStatus, Wake};
+pub use status_observer::{
+    ByGroup, Checksum, Contents, Observer, Replica, ReplicaItem, Status, of_only_group,
+};
 pub use target::{
     ClusterTarget, DEFAULT_LIMIT, DEFAULT_NODES, ProcessEnv, Program, RunDefaults, Start, Target,
 };
-pub use target_facts::TargetFacts;
-#[doc(hidden)]
-pub use target_facts::{EventLogs, MemberFacts, NodeCommand, SnapshotEvidence, Stages, Url, Variable};
+pub use target_facts::{
+    EventLogs, MemberFacts, NodeCommand, SnapshotEvidence, Stages, TargetFacts, Url, Variable,
+};
 pub use upgrade_support::{Compatibility, Downgrade};
 
 /// A future that can be sent to another thread. It makes traits with async methods usable as objects.
@@ -199,7 +186,6 @@ pub struct Node {
 impl Node {
     /// The same node with its other port for peers, which is free only where each node has an IP address of its own. A second move
     /// leads back.
-    #[doc(hidden)]
     pub fn moved(&self) -> Node {
         // Not the next port, which a server may derive from this one.
         let other = |address: SocketAddr| SocketAddr::new(address.ip(), address.port() ^ 128);

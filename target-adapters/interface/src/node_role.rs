@@ -9,32 +9,23 @@ pub struct Role {
     /// How many nodes have it; `None` for the last role, if it takes all remaining nodes.
     pub nodes: Option<usize>,
     /// Whether clients are dealt to its nodes.
-    #[doc(hidden)]
     pub serves_clients: bool,
     /// Whether its nodes listen on their port. If not, only their processes show that they are there.
-    #[doc(hidden)]
     pub has_port: bool,
     /// Whether its nodes are those of another target, and not the user's program.
-    #[doc(hidden)]
     pub is_shipped: bool,
     /// The indexes of the roles that start before it. They form no cycle.
-    #[doc(hidden)]
     pub depends_on: &'static [usize],
     /// Those of them that must also be ready.
-    #[doc(hidden)]
     pub waits_for: &'static [usize],
     /// The indexes of the roles to which it may send requests.
-    #[doc(hidden)]
     pub calls: &'static [usize],
-    #[doc(hidden)]
     pub restart: Restart,
     /// Whether a run may restart its nodes, to see if that frees work which stands still.
-    #[doc(hidden)]
     pub is_restarted_when_stuck: bool,
 }
 
 /// After which exits of its own a node is started again.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Restart {
     No,
@@ -61,20 +52,17 @@ impl Role {
     }
 
     /// Whether it runs to its end before the load, as a migration does. It has no node then, so no fault is spent on it.
-    #[doc(hidden)]
     pub fn is_job(&self) -> bool {
         self.nodes == Some(0)
     }
 
     /// The indexes of the nodes that have the role with this index, in a cluster of this size.
-    #[doc(hidden)]
     pub fn members(roles: &[Role], role: usize, nodes: usize) -> std::ops::Range<usize> {
         let start: usize = roles[..role].iter().filter_map(|role| role.nodes).sum();
         start.min(nodes)..roles[role].nodes.map_or(nodes, |count| nodes.min(start + count))
     }
 
     /// The indexes of the roles in waves, of which each depends only on earlier ones. Roles that would wait for ever are left out.
-    #[doc(hidden)]
     pub fn start_order(roles: &[Role]) -> Vec<Vec<usize>> {
         let mut waves: Vec<Vec<usize>> = Vec::new();
         loop {

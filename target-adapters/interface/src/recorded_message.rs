@@ -6,23 +6,18 @@ use serde::{Deserialize, Serialize};
 pub const MESSAGES: &str = "messages.jsonl";
 
 /// In virtual time, the file beside it with the node's messages that were dropped, each with that moment and without its body.
-#[doc(hidden)]
 pub const LOST_MESSAGES: &str = "lost-messages.jsonl";
 
 /// The file beside it that says when the node's log had which length: `at_us` and `bytes` on each line.
-#[doc(hidden)]
 pub const LOG_TIMES: &str = "log-times.jsonl";
 
 /// The file beside it that says how long the node's log was before its latest start, in bytes. Without it, the log was empty.
-#[doc(hidden)]
 pub const LOG_START_FILE: &str = ".log-start";
 
 /// The variable that names the file beside it to which the SDKs of Antithesis write assertions.
-#[doc(hidden)]
 pub const ASSERTIONS_VARIABLE: &str = "ANTITHESIS_SDK_LOCAL_OUTPUT";
 
 /// The file in a run directory that gives each process of the history its name in messages, as one JSON object.
-#[doc(hidden)]
 pub const CLIENT_NAMES: &str = "clients.json";
 
 /// A message that was sent, or that arrived. Both have the same `src`, `dest` and `id`, except that a twin

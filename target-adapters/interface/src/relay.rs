@@ -26,20 +26,17 @@ pub trait Relay: Send + Sync {
     fn remove_twin(&self);
 
     /// How many messages servers have sent so far.
-    #[doc(hidden)]
     fn sent_by_servers(&self) -> u64 {
         0
     }
 
     /// Whether asking a node for its state may bring it closer to the others, so that a repeated read would hide a stale one.
-    #[doc(hidden)]
     fn reads_have_effects(&self) -> bool {
         false
     }
 
     /// In [virtual time](crate::Options::virtual_time) a relay has no thread. This reads what the `active` nodes have
     /// written, and carries the messages that are due. The relay calls `wake` when it needs another step before the next is.
-    #[doc(hidden)]
     fn step(&self, _active: &[usize], _wake: &Wake) -> Step {
         Step::default()
     }
@@ -52,11 +49,9 @@ pub trait Relay: Send + Sync {
 }
 
 /// Asks for another [step](Relay::step).
-#[doc(hidden)]
 pub type Wake = Arc<dyn Fn() + Send + Sync>;
 
 /// What a [step](Relay::step) of a relay has done.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Step {
@@ -71,7 +66,6 @@ pub struct Step {
 }
 
 /// A message that a node has sent.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Sent {
@@ -99,7 +93,6 @@ pub trait MessageNetwork: Send + Sync {
     fn take_due(&self) -> Option<(Option<usize>, Option<usize>, Vec<u8>)>;
 
     /// How many bytes of messages it keeps for later. A message that neither passes nor adds to them is lost.
-    #[doc(hidden)]
     fn kept_bytes(&self) -> usize {
         0
     }
@@ -108,7 +101,6 @@ pub trait MessageNetwork: Send + Sync {
     fn is_running(&self, node: usize) -> bool;
 
     /// What a clock of a node shows that has no fault.
-    #[doc(hidden)]
     fn time_of_day(&self) -> SystemTime {
         SystemTime::now()
     }

@@ -28,39 +28,33 @@ pub trait Observer: Send + Sync {
     }
 
     /// The status of each replica on a node. By default there is one group, whose name is empty.
-    #[doc(hidden)]
     fn statuses(&self, node: usize) -> BoxFuture<'_, Result<ByGroup<Status>, String>> {
         Box::pin(async move { self.status(node).await.map(of_only_group) })
     }
 
     /// The same for its checksums.
-    #[doc(hidden)]
     fn checksums(&self, node: usize) -> BoxFuture<'_, Result<Option<ByGroup<Checksum>>, String>> {
         Box::pin(async move { Ok(self.checksum(node).await?.map(of_only_group)) })
     }
 
     /// The checksums that came with the node's last status, if one response has both. They cost no request.
-    #[doc(hidden)]
     fn checksums_in_status(&self, node: usize) -> ByGroup<Checksum> {
         let _ = node;
         ByGroup::new()
     }
 
     /// From now on, the changes that faults ask for concern this group.
-    #[doc(hidden)]
     fn aim_at(&self, group: &str) {
         let _ = group;
     }
 
     /// What a [checksum](Observer::checksum) stands for, to follow "compared by".
-    #[doc(hidden)]
     fn checksum_kind(&self) -> &'static str {
         "their checksums"
     }
 
     /// Reads what each node itself holds; `None` if the target can't. Unlike a checksum it may take seconds and may leave traces
     /// in the system, so it is asked for only after the final reads.
-    #[doc(hidden)]
     fn contents(&self) -> BoxFuture<'_, Option<Contents>> {
         Box::pin(async { None })
     }
@@ -89,7 +83,6 @@ pub struct Checksum {
 }
 
 /// What the nodes hold. Those at the same position must have the same items.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Contents {
     /// The system's word for an item: `message`, `znode`, ...
@@ -101,7 +94,6 @@ pub struct Contents {
 }
 
 /// What one node holds.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Replica {
     /// The log position at which it was read.
@@ -111,7 +103,6 @@ pub struct Replica {
 }
 
 /// One part of what a node holds.
-#[doc(hidden)]
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaItem {
     /// The same on all nodes.

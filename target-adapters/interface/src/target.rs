@@ -249,36 +249,25 @@ pub struct RunDefaults {
     /// `--consistency`, for the workloads that have this kind of level.
     pub consistency: Option<&'static str>,
     /// `--value-size`, as it is typed.
-    #[doc(hidden)]
     pub value_size: Option<&'static str>,
     /// Faults that sets leave out, because the system does not promise to stay consistent under them.
-    #[doc(hidden)]
     pub without_faults: &'static [String],
     /// `--workload`, and `--model` for that workload: a name, or the absolute path of a script.
-    #[doc(hidden)]
     pub workload: Option<&'static str>,
-    #[doc(hidden)]
     pub model: Option<&'static str>,
     /// The model for its ordered map, if it promises less than the usual one checks.
-    #[doc(hidden)]
     pub map_model: Option<&'static str>,
     /// The writes to its ordered map that may bypass its log, if they are not the usual ones.
-    #[doc(hidden)]
     pub bypass_log: Option<&'static [String]>,
     /// How many bytes it expects a disk to write whole or not at all, if it says so.
-    #[doc(hidden)]
     pub atomic_bytes: Option<u64>,
     /// `--max-outage`.
-    #[doc(hidden)]
     pub max_outage: Option<Duration>,
     /// An upper limit for `--cold-keys`.
-    #[doc(hidden)]
     pub cold_keys: Option<u32>,
     /// Whether `max_outage` holds for the reads and the writes of each key.
-    #[doc(hidden)]
     pub max_outage_per_key: bool,
     /// Whether its keys may begin with any letter.
-    #[doc(hidden)]
     pub spreads_keys: bool,
 }
 

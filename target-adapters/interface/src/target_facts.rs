@@ -7,7 +7,7 @@ use std::panic::RefUnwindSafe;
 use std::path::Path;
 use std::time::Duration;
 
-use crate::keys::Keys;
+use crate::internal::keys::Keys;
 use crate::{
     BoxFuture, Capability, CommandFault, DEFAULT_LIMIT, DEFAULT_NODES, Node, ProcessEnv, Role, RunDefaults,
 };
@@ -38,14 +38,12 @@ pub struct TargetFacts<'a> {
     /// such lines are guessed, and can only make a pass weak.
     pub election_log: Option<&'a str>,
     /// The lines that tell of its other events.
-    #[doc(hidden)]
     pub event_logs: EventLogs<'a>,
     /// Whether the term and the position in a node's status never fall while its process runs.
     pub has_monotonic_status: bool,
     /// Whether that term does not fall across a restart.
     pub has_durable_term: bool,
     /// Whether that term may fall across a restart even if writes were committed in it, since it is none that a node must store.
-    #[doc(hidden)]
     pub may_forget_term: bool,
     /// Whether the nodes append a trace to the file that `PARTITA_TRACE` names.
     pub writes_trace: bool,
@@ -95,95 +93,67 @@ pub struct TargetFacts<'a> {
     /// Whether a node's program ends by itself when the node is removed from the cluster.
     pub ends_when_removed: bool,
     /// How nodes become members.
-    #[doc(hidden)]
     pub members: MemberFacts,
-    #[doc(hidden)]
     pub procedures: crate::ProcedureFacts<'a>,
     /// The faults that it supports, but that a set does not give it. Hunts draw them all the same.
-    #[doc(hidden)]
     pub named_faults: &'a [&'a str],
     /// How a node tells that it has installed a snapshot, if it is known to.
-    #[doc(hidden)]
     pub snapshot_evidence: Option<SnapshotEvidence<'a>>,
     /// Whether a checksum and its position are read in one step, so that nodes can be compared under load.
-    #[doc(hidden)]
     pub has_atomic_checksums: bool,
     /// Whether it is known to hold texts of up to 4 KiB in place of integers (`--value-size`), in every workload. Others may, too: a
     /// run tries that before its load.
-    #[doc(hidden)]
     pub takes_padded_values: bool,
     /// The user's command that prints a node's diagnostics. Take it from the [cluster's target](crate::ClusterTarget), which knows
     /// the nodes' folders.
-    #[doc(hidden)]
     pub diagnostics: Option<&'a dyn NodeCommand>,
     /// The variables of its definition.
-    #[doc(hidden)]
     pub variables: &'a [Variable],
     /// The names of its calls that must change nothing.
-    #[doc(hidden)]
     pub maintenance: &'static [&'static str],
     /// Whether the client of its ordered map has the function `recover`, which is not among those that workloads call.
-    #[doc(hidden)]
     pub recovers: bool,
     /// The patterns of the files in which a flipped bit must give an error or the right answer.
-    #[doc(hidden)]
     pub checksums: &'a [String],
     /// The keys that its ordered map takes.
-    #[doc(hidden)]
     pub keys: Keys,
     /// Whether its nodes serve only after steps that follow their first start.
-    #[doc(hidden)]
     pub has_setup_steps: bool,
     /// The fewest nodes with which it starts.
-    #[doc(hidden)]
     pub least_nodes: usize,
     /// How programs name one of its nodes, if its client libraries take a URL.
-    #[doc(hidden)]
     pub url: Option<Url>,
     /// The names that its nodes must have. If there are none, the run chooses their number and names.
-    #[doc(hidden)]
     pub node_names: &'a [String],
     /// Whether its nodes hold copies of the same data, so that it is a gap if a run does not compare them.
-    #[doc(hidden)]
     pub has_replicas: bool,
     /// Whether a majority of its nodes may be expected to serve without the others.
-    #[doc(hidden)]
     pub has_majorities: bool,
     /// Whether a faulty minority must not keep deposing a healthy leader.
-    #[doc(hidden)]
     pub has_stable_leader: bool,
     /// Whether the reports of sanitizers in its logs are no violations.
     pub ignores_sanitizers: bool,
     /// Regular expressions that no line of its logs may match.
     pub forbidden_logs: &'a [String],
     /// The variable and the value that give that up, if there are such.
-    #[doc(hidden)]
     pub unstable_with: Option<(&'static str, &'static str)>,
     /// Whether its roles are clients of each other, over connections that a fault can hit.
-    #[doc(hidden)]
     pub roles_call_each_other: bool,
     /// Whether its clients are a program, whose library may send a request again.
-    #[doc(hidden)]
     pub has_client_program: bool,
     /// Whether work may go on after its request was answered, so that a final read can come too early.
-    #[doc(hidden)]
     pub works_in_background: bool,
     /// The ports for clients and for peers, if its program has them in its code.
-    #[doc(hidden)]
     pub fixed_ports: [Option<u16>; 2],
     /// Whether the other nodes can start only when the first is ready, and leads.
-    #[doc(hidden)]
     pub waits_for_first: bool,
     /// Whether its statuses name Raft groups.
-    #[doc(hidden)]
     pub has_groups: bool,
     /// What its definition adds to a run. Take it from the [cluster's target](crate::ClusterTarget) once there is one.
-    #[doc(hidden)]
     pub stages: Option<&'a dyn Stages>,
 }
 
 /// What a target can do with its members, besides adding and removing one.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default)]
 pub struct MemberFacts {
     /// A node can join without a vote, and be promoted.
@@ -203,7 +173,6 @@ pub struct MemberFacts {
 }
 
 /// Regular expressions for what a node logs of itself. They only aim faults, and convict nobody.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default)]
 pub struct EventLogs<'a> {
     /// It stands for election. The first group is the term.
@@ -215,7 +184,6 @@ pub struct EventLogs<'a> {
 }
 
 /// Where a node tells that it has installed a snapshot from another.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug)]
 pub enum SnapshotEvidence<'a> {
     /// Its status counts them.
@@ -225,7 +193,6 @@ pub enum SnapshotEvidence<'a> {
 }
 
 /// The parts of `scheme://user@address/database`, but for the address.
-#[doc(hidden)]
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Url {
     pub scheme: &'static str,
@@ -247,7 +214,6 @@ impl Url {
 }
 
 /// A variable of a definition.
-#[doc(hidden)]
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Variable {
     pub name: String,
@@ -260,14 +226,12 @@ pub struct Variable {
 }
 
 /// A command that is run for each node.
-#[doc(hidden)]
 pub trait NodeCommand: Debug + Sync + RefUnwindSafe {
     /// Its words for this node, and its folder and environment.
     fn expanded(&self, cluster: &[Node], node: &Node) -> (Vec<String>, ProcessEnv);
 }
 
 /// The stages of a run that only a definition has.
-#[doc(hidden)]
 pub trait Stages: Debug + Sync + RefUnwindSafe {
     /// Does ahead of time what [`prepare`](crate::Target::prepare) does for no node in particular, such as compiling the server. What a
     /// compiler does depends on its cache, so it must not be part of a run in virtual time.
@@ -364,19 +328,16 @@ impl Default for TargetFacts<'_> {
 
 impl TargetFacts<'_> {
     /// The role of a node; if there are no roles, that of a plain server.
-    #[doc(hidden)]
     pub fn role(&self, node: usize) -> Role {
         Role::of(self.roles, node).map_or(Role::new("", None), |role| self.roles[role])
     }
 
     /// The field of this name, or its default.
-    #[doc(hidden)]
     pub fn logs_one_leader_a_term(&self) -> bool {
         self.logs_one_leader_a_term.unwrap_or(self.has_one_leader_a_term)
     }
 
     /// The field of this name, or its default.
-    #[doc(hidden)]
     pub fn convergence_limit(&self) -> Duration {
         self.convergence_limit.unwrap_or(self.recovery_limit)
     }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use partita_history::{Cause, Outcome, Value, object};
-use partita_target::padding;
+use partita_target::internal::padding;
 use reqwest::header::{HeaderMap, HeaderName};
 use tokio::time::{Instant, sleep};
 

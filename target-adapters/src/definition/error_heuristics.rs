@@ -3,7 +3,7 @@
 //! They are guesses, so they never make an operation `ok` or `fail`. They only keep an error from being taken for an
 //! acknowledgement or a corrupt value. The definition's own rules take precedence.
 
-use partita_target::padding;
+use partita_target::internal::padding;
 use serde_json::Value as Json;
 
 /// Members that hold an error, unless they are empty.

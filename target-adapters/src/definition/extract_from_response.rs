@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 use partita_history::object::{self, Contents};
 use partita_history::{Cause, Value};
-use partita_target::{RECOVER, padding};
+use partita_target::{RECOVER, internal::padding};
 use serde::Deserialize as _;
 use serde_json::Value as Json;
 

@@ -3,7 +3,7 @@
 //! Every protocol gives an [`HttpResponse`], so that one set of rules reads them all. The others have statuses below those of HTTP.
 
 use partita_history::Cause;
-use partita_target::padding;
+use partita_target::internal::padding;
 use reqwest::header::LOCATION;
 use serde_json::Value as Json;
 

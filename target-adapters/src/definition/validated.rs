@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use partita_target::keys::Keys;
+use partita_target::internal::keys::Keys;
 use partita_target::{EventLogs, MemberFacts, SnapshotEvidence, Url, Variable};
 use reqwest::header::HeaderName;
 

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use partita_target::stack_trace::gist;
+use partita_target::internal::stack_trace::gist;
 
 /// How much of a log is read at a time. What a node writes beyond that between two looks is skipped.
 const READ_MAX: u64 = 256 * 1024;

@@ -207,7 +207,6 @@ impl Network {
     }
 
     /// The latest writes. Call it before [`Network::take_exchanges`].
-    #[doc(hidden)]
     pub fn take_traffic(&mut self) -> Vec<Sent> {
         std::mem::take(&mut self.exchanges.traffic).writes.into()
     }

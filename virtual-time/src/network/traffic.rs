@@ -15,7 +15,6 @@ const ALL_BYTES_MAX: usize = 96 << 20;
 const OPENING_MAX: usize = 256;
 
 /// What a program has sent with one call.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Sent {
     /// Even from the end that has connected, and one more for the way back.

@@ -1,5 +1,7 @@
 //! Pure, seeded sources of operations and of faults.
 //!
+//! **This crate is internal to Partita.** Use it through `partita::workload`, where what the manual shows keeps working.
+//!
 //! - [`operations`]: what clients do next.
 //! - [`pace`]: when they do it.
 //! - [`faults`]: the schedule of faults, drawn from the seed before the run begins, so that it can be
@@ -10,20 +12,14 @@
 //! run goes on, and `hunt` for each run. `failpoints` aims faults at crash points. `possible_fault` is what
 //! `hunt` and `failpoints` know about a fault. A `milestone` is a moment that a fault waits for.
 
-#[doc(hidden)]
 pub mod failpoints;
 pub mod faults;
-#[doc(hidden)]
 pub mod flip_flop;
-#[doc(hidden)]
 pub mod guided_faults;
-#[doc(hidden)]
 pub mod hunt;
-#[doc(hidden)]
 pub mod milestone;
 pub mod operations;
 pub mod pace;
-#[doc(hidden)]
 pub mod possible_fault;
 pub mod settings;
 pub mod tracks;

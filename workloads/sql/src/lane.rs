@@ -69,7 +69,6 @@ impl Lane {
     }
 
     /// Tries statements whose answers are known.
-    #[doc(hidden)]
     pub fn control(&mut self) -> Later<'_, Result<Option<WrongAlone>, Failure>> {
         Box::pin(async {
             control(&mut self.server)

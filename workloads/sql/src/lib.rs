@@ -25,7 +25,6 @@ use std::time::Duration;
 
 use partita_history::{Value, printable};
 
-#[doc(hidden)]
 pub use control::WrongAlone;
 pub use forms::Forms;
 pub use lane::{Lane, Options, Played};

@@ -59,7 +59,6 @@ impl Inventory {
     }
 
     /// The calls that release all snapshots.
-    #[doc(hidden)]
     pub fn releases(&self) -> Vec<Op> {
         Vec::from_iter(
             self.snapshots

@@ -1,4 +1,4 @@
-//! Makes the keys of a test case long or binary, in the notation of `partita_target::keys`.
+//! Makes the keys of a test case long or binary, in the notation of `partita_target::internal::keys`.
 
 use partita_generator::Random;
 use rand::RngExt;

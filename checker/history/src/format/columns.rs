@@ -18,7 +18,6 @@ pub(super) fn plain(name: &str) -> String {
 }
 
 /// A name as `--columns` takes it, without what a shell or that option would take for its own.
-#[doc(hidden)]
 pub fn pasteable(name: &str) -> String {
     name.replace(|it: char| !it.is_alphanumeric() && !matches!(it, '.' | '-'), "_")
 }
@@ -50,7 +49,6 @@ impl Columns {
     }
 
     /// All that several options say.
-    #[doc(hidden)]
     pub fn joined(all: &[Columns]) -> Columns {
         Columns {
             named: all.iter().flat_map(|it| it.named.clone()).collect(),

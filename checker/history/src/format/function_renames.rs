@@ -13,7 +13,6 @@ pub struct Functions {
 
 impl Functions {
     /// The same for functions that only the user's script knows: neither their names nor their results are interpreted.
-    #[doc(hidden)]
     #[must_use]
     pub fn opaque(self) -> Functions {
         Functions {
@@ -23,7 +22,6 @@ impl Functions {
     }
 
     /// As [`Functions::opaque`], and no member of an argument or a result is taken for a column.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_whole_values(self) -> Functions {
         Functions {
@@ -34,7 +32,6 @@ impl Functions {
 
     /// The same, but records that have the functions of an ordered map are read as its calls. Another model may mean other things
     /// by those names.
-    #[doc(hidden)]
     #[must_use]
     pub fn or_of_map(self) -> Functions {
         Functions {

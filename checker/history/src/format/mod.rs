@@ -33,19 +33,16 @@ mod records;
 mod strip_line_prefixes;
 mod text_encoding;
 mod time;
-#[doc(hidden)]
 pub mod unread;
 mod zstd;
 
 use std::io::{BufRead, BufReader, Cursor, Read};
 
 pub use columns::Columns;
-#[doc(hidden)]
 pub use columns::pasteable;
 pub use error::ReadError;
 use flate2::bufread::MultiGzDecoder;
 pub use function_renames::Functions;
-#[doc(hidden)]
 pub use key_not_found::is_empty_collection;
 pub use key_not_found::is_no_such_key;
 pub use outcome_words::is_mismatch;

@@ -31,7 +31,6 @@ pub(super) fn named(word: &str) -> Option<Outcome> {
 }
 
 /// Whether this error says that a compare-and-set failed its condition, and so had no effect.
-#[doc(hidden)]
 pub fn is_mismatch(error: &str) -> bool {
     let error = words(error).concat();
     // Within a sentence, a mismatch may be that of a checksum.

@@ -6,19 +6,16 @@ use crate::fault_span::{FaultSpan, FaultSpans, Injection};
 
 impl History {
     /// The faults that were applied, in the order of their injections. Those that were skipped are left out.
-    #[doc(hidden)]
     pub fn applied_faults(&self) -> impl DoubleEndedIterator<Item = Injection<'_>> {
         Injection::all(&self.faults).filter(Injection::was_applied)
     }
 
     /// The fault that this event injects.
-    #[doc(hidden)]
     pub fn injection<'a>(&'a self, injected: &'a FaultEvent) -> Injection<'a> {
         Injection::of(injected, &self.faults)
     }
 
     /// The spans of the fault that this event injects.
-    #[doc(hidden)]
     pub fn fault_spans(&self, injected: &FaultEvent) -> FaultSpans {
         let value = &injected.value;
         let healed = self.injection(injected).healed;

@@ -50,7 +50,6 @@ impl History {
     }
 
     /// All operations as those of the key `None`.
-    #[doc(hidden)]
     pub fn as_one_group(&self) -> KeyGroups<'_> {
         KeyGroups {
             keys: vec![(None, self.len())],

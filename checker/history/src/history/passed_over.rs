@@ -24,7 +24,6 @@ pub(crate) struct Mark {
 }
 
 /// A column that was not read, with a meaning that could explain a violation.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Suspect {
     /// As `--columns` takes it.
@@ -38,7 +37,6 @@ pub struct Suspect {
 }
 
 /// What a column may mean.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub enum Meaning {
     /// It is the key, or a part of it.
@@ -66,25 +64,21 @@ impl PassedOver {
 
 impl History {
     /// The names of all that was not read, unless the user said that it means nothing.
-    #[doc(hidden)]
     pub fn not_read(&self) -> &[String] {
         &self.passed_over.names
     }
 
     /// A name in `--columns fail=NAME:VALUE` or `info=NAME:VALUE` that had no effect.
-    #[doc(hidden)]
     pub fn unused_outcome_column(&self) -> Option<&str> {
         self.passed_over.marks.first().map(|it| it.name.as_str())
     }
 
     /// The columns that were not read, and could explain a violation.
-    #[doc(hidden)]
     pub fn suspects(&self) -> &[Suspect] {
         &self.passed_over.suspects
     }
 
     /// The history in which a column has the suspected meaning; none if that can't be tried.
-    #[doc(hidden)]
     pub fn assuming(&self, suspect: &Suspect) -> Option<History> {
         let mut changed = self.clone();
         for &(id, label) in &suspect.labels {

@@ -110,7 +110,6 @@ impl History {
     ///
     /// # Errors
     /// If there are more values than can be numbered.
-    #[doc(hidden)]
     pub fn restate_call(
         &mut self,
         id: OpId,
@@ -126,7 +125,6 @@ impl History {
     ///
     /// # Errors
     /// If there are more values than can be numbered.
-    #[doc(hidden)]
     pub fn restate_refusal(&mut self, id: OpId, observed: Option<&Value>) -> Result<(), PairingError> {
         self.observed[id] = self.value_if_present(observed)?;
         if observed.is_none() {

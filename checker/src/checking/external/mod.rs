@@ -26,7 +26,6 @@ const REPEATS_OF_VIOLATION: usize = 1_000;
 const REPEATS: usize = 4;
 
 /// A model as a function from a state and an operation to the next states. `None` is no answer: the key is then undecided.
-#[doc(hidden)]
 pub trait ExternalModel: Send + Sync {
     /// Whether the keys are independent objects.
     fn is_by_key(&self) -> bool;
@@ -48,7 +47,6 @@ pub trait ExternalModel: Send + Sync {
 ///
 /// # Errors
 /// When the model contradicts itself, or the options or keys make no sense with it.
-#[doc(hidden)]
 pub fn check_external(
     history: &History,
     model: &Arc<dyn ExternalModel>,

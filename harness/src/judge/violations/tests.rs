@@ -4,7 +4,7 @@ use partita_nemesis::UnexpectedExit;
 use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
 use partita_stored_run::secrets::Secrets;
 use partita_stored_run::{BrokenInvariant, Details, NOT_RECOVERED};
-use partita_target::{TargetFacts, stack_trace};
+use partita_target::{TargetFacts, internal::stack_trace};
 
 use super::*;
 use crate::run::observe::{crash, logged_errors};

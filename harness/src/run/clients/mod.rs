@@ -22,7 +22,7 @@ use partita_generator::{Op, Poll, Turn};
 use partita_history::{Outcome, Value, object};
 use partita_stored_run::RunFile;
 use partita_stored_run::measures::is_answer;
-use partita_target::padding::Padding;
+use partita_target::internal::padding::Padding;
 use partita_targets::{Client, ClientOptions, ClusterTarget, Completion, Node, Request};
 use tokio::sync::watch;
 use tokio::task::JoinSet;

@@ -11,7 +11,7 @@ use partita_history::{Outcome, Value, counted, object, printable};
 use partita_nemesis::Cluster;
 use partita_stored_run::evidence::Evidence;
 use partita_stored_run::{CheckOutcome, Held};
-use partita_target::padding::{BYTES_MIN, Padding};
+use partita_target::internal::padding::{BYTES_MIN, Padding};
 use partita_targets::{Client, ClientOptions, Completion, Reads, Request};
 
 use crate::plan::Plan;

@@ -4,7 +4,7 @@ use nix::sys::signal::Signal;
 use partita_nemesis::UnexpectedExit;
 use partita_stored_run::evidence::Crash;
 use partita_stored_run::secrets::Secrets;
-use partita_target::stack_trace::{Trace, functions_of_record, is_fatal};
+use partita_target::internal::stack_trace::{Trace, functions_of_record, is_fatal};
 
 use crate::text::log_templates::error_template;
 

@@ -12,7 +12,7 @@ use partita_history::printable;
 use partita_stored_run::evidence::LoggedError;
 use partita_stored_run::log_times::{FILE, Length};
 use partita_target::TargetFacts;
-use partita_target::stack_trace::{self, PANIC_SIGNS, Trace};
+use partita_target::internal::stack_trace::{self, PANIC_SIGNS, Trace};
 use regex::bytes::RegexBuilder;
 
 use super::sanitizers::{self, SIGNALS, SIGNS, UNDEFINED};

@@ -2,7 +2,7 @@
 
 use partita_history::printable;
 use partita_stored_run::evidence::{LoggedError, RACE};
-use partita_target::stack_trace::{FUNCTIONS, is_own};
+use partita_target::internal::stack_trace::{FUNCTIONS, is_own};
 
 /// The first line of each report has one of these.
 pub(super) const SIGNS: [&str; 3] = ["WARNING: DATA RACE", "Sanitizer: ", UNDEFINED];

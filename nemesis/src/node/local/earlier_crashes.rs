@@ -8,7 +8,6 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 /// Their folder, in the node's. It is gone when the run ends.
-#[doc(hidden)]
 pub const EARLIER_CRASHES: &str = "data-at-earlier-crashes";
 
 /// Beyond any of these limits, the oldest copies are removed.

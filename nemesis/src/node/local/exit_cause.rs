@@ -1,7 +1,7 @@
 //! What the output of a process says about why it has ended.
 
 use nix::sys::signal::Signal;
-use partita_target::stack_trace::{self, Trace};
+use partita_target::internal::stack_trace::{self, Trace};
 
 use super::log_tail::LONGEST;
 use crate::node::Exit;

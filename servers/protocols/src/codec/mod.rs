@@ -59,7 +59,6 @@ pub trait Encode {
     fn encode(&self, out: &mut Vec<u8>);
 
     /// The name of the variant, for an enum that is [`coded!`](crate::coded).
-    #[doc(hidden)]
     fn coded_variant(&self) -> Option<&'static str> {
         None
     }

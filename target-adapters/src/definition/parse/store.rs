@@ -2,7 +2,7 @@
 
 use partita_history::object::ORDERED_MAP;
 use partita_target::RECOVER;
-use partita_target::keys::{BYTES_MAX, BYTES_MIN, Keys};
+use partita_target::internal::keys::{BYTES_MAX, BYTES_MIN, Keys};
 use toml::{Spanned, Value};
 
 use super::Source;

@@ -8,7 +8,7 @@ use anyhow::Context;
 use partita_generator::Op;
 use partita_history::ordered_map::{MAINTAIN, REOPEN, RESTART, argument};
 use partita_history::{Event, EventType, OpEvent, Outcome, Value};
-use partita_target::padding::Padding;
+use partita_target::internal::padding::Padding;
 use partita_targets::{Client, Completion, Request};
 
 use crate::plan::Plan;
