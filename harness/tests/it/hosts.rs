@@ -299,6 +299,42 @@ fn shards_get_the_definition_and_a_dead_host_is_shown_with_its_cause() {
     );
 }
 
+#[test]
+#[ignore = "second tier: it hunts or shrinks"]
+fn the_shards_of_a_hunt_have_one_page_and_the_next_hunt_knows_their_finding() {
+    let _turn = turn();
+    let Some(home) = home() else { return };
+    let (home, project) = (home.path(), crate::stored_results::project("hunt"));
+    let server = fs::read_to_string(project.path().join("server.py")).unwrap();
+    fs::write(
+        home.join("server.py"),
+        server.replace(r#"os.listdir(".")"#, "['forgets']"),
+    )
+    .unwrap();
+    fs::copy(project.path().join("kv.toml"), home.join("kv.toml")).unwrap();
+    let line = "hunt kv.toml --nodes 1 --nemesis none --time-limit 1s --rate 50 --min-ok 1 --operation-timeout 60s \
+                --time-budget 1s --jobs 1 --json --on far --dir hunt";
+    for history in ["new", "ongoing"] {
+        let output = at_home(home, line).output().unwrap();
+        assert_eq!(
+            json(&output)["groups"][0]["history"],
+            history,
+            "{}",
+            printed(&output)
+        );
+        let read = |name: &str| fs::read_to_string(home.join("hunt").join(name)).unwrap();
+        let page = read("index.html");
+        let links = page.split(['"', '#']).filter(|it| it.ends_with("/report.html"));
+        let links = Vec::from_iter(links.map(|it| home.join("hunt").join(it)));
+        assert!(
+            links.len() == 2 && links.iter().all(|it| it.is_file()),
+            "{links:?}"
+        );
+        // The verdict, the finding and the shard.
+        assert!(read("junit.xml").contains(r#"tests="3" failures="3""#));
+    }
+}
+
 const THREE: &str = "--hosts one,two,three";
 
 #[test]

@@ -162,12 +162,6 @@ fn hunt(bed: &Bed, machines: &str) {
         found["verdict"] == "invalid" && runs.any(|run| bed.path().join(run).join("report.html").exists()),
         "{said}"
     );
-    let page = fs::read_to_string(bed.path().join("found/index.html")).unwrap();
-    let links = Vec::from_iter(page.split('"').filter(|word| word.ends_with("/report.html")));
-    assert!(
-        !links.is_empty() && links.iter().all(|it| bed.path().join("found").join(it).is_file()),
-        "{links:?}"
-    );
     let (nothing, said) = hunt("--time-budget 1s --dir nothing");
     assert_eq!(
         nothing["reason"], "nothing was violated in 2 runs of 2 shards",
