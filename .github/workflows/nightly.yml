@@ -104,15 +104,16 @@ jobs:
         with:
           path: hunt/corpus.json
           key: ${{ steps.state.outputs.cache-primary-key }}
+      - name: Copy the results without their secrets
+        if: always()
+        run: for it in night hunt; do if [ -d $it ]; then target/release/partita report $it --export export/$it; fi; done
       - name: Reports and logs
         if: always()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: shard-${{ matrix.shard }}
           overwrite: true
-          path: |
-            night
-            hunt
+          path: export
           if-no-files-found: error
           retention-days: 30
 
@@ -173,12 +174,15 @@ jobs:
         run: |
           cp ci/etcd-3.7.known.toml etcd.known.toml
           target/release/partita hunt etcd --keep-going --workload "$WORKLOAD" --binary ./etcd --dir hunt --time-budget 20m
+      - name: Copy the results without their secrets
+        if: failure()
+        run: target/release/partita report hunt --export export
       - name: Reports and logs
         if: failure()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: etcd-${{ github.run_number }}-${{ matrix.workload }}
-          path: hunt
+          path: export
           retention-days: 30
 
   # The systems that take too long for every change.

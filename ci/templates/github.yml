@@ -91,9 +91,11 @@ jobs:
           key: ${{ steps.state.outputs.cache-primary-key }}
 
       # Without a zip around it, an artifact is one file and has that file's name, which must differ in each attempt.
-      - name: Collect the results
+      - name: Collect the results, without their secrets
         if: always() && hashFiles('.partita/hunt/corpus.json') != ''
         run: |
+          .partita/bin/partita report .partita/hunt --export "$RUNNER_TEMP/export/.partita/hunt"
+          cd "$RUNNER_TEMP/export"
           if [ -f .partita/hunt/index.html ]; then
             cp .partita/hunt/index.html "$RUNNER_TEMP/hunt-$GITHUB_RUN_ATTEMPT.html"
             report=$(sed -n 's|^  report: .*\(\.partita/hunt/runs/.*/report\.html\).*|\1|p' .partita/hunt/summary.md | head -n 1)

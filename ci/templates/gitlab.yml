@@ -51,19 +51,20 @@ partita:
     - apt-get install -y -qq --no-install-recommends python3
     - .partita/bin/partita hunt "$DEFINITION" --keep-going --time-budget "$BUDGET" --dir .partita/hunt
   after_script:
+    # The artifact is a copy without secrets.
+    - if [ -d .partita/hunt ]; then .partita/bin/partita report .partita/hunt --export .partita/export; fi
     # A link on the job's page. The browser shows the file only where GitLab Pages is enabled.
     - |
-      if [ -f .partita/hunt/index.html ]; then
-        page=$CI_JOB_URL/artifacts/file/.partita/hunt/index.html
+      if [ -f .partita/export/index.html ]; then
+        page=$CI_JOB_URL/artifacts/file/.partita/export/index.html
         printf '{"partita": [{"external_link": {"label": "Result of the hunt", "url": "%s"}}]}\n' "$page" >.partita/links.json
       fi
   artifacts:
     when: always
     expire_in: 30 days
-    # It holds the definition and the nodes' logs as they are, with any secrets.
     access: developer
     expose_as: hunt
-    paths: [.partita/hunt/]
+    paths: [.partita/export/]
     reports:
-      junit: .partita/hunt/junit.xml
+      junit: .partita/export/junit.xml
       annotations: .partita/links.json

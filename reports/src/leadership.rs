@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 
-use partita_history::fault_span::Injection;
+use partita_history::Injection;
 use partita_history::{FaultEvent, Operation, Outcome};
 use partita_stored_run::history_queries::{began, were};
 use partita_stored_run::measures::Writes;

@@ -31,6 +31,17 @@ pub fn find(path: &Path) -> Option<PathBuf> {
         .find(|path| path.is_file())
 }
 
+impl RunFile {
+    /// Its path in this run, plain or compressed, if the run has it.
+    pub fn find(self, run: &Path) -> Option<PathBuf> {
+        find(&self.of(run))
+    }
+
+    pub fn is_in(self, run: &Path) -> bool {
+        self.find(run).is_some()
+    }
+}
+
 /// Compresses the JSONL files of a finished run with gzip. During the run they are plain, so that a run that is killed
 /// loses at most its last line.
 ///
@@ -62,7 +73,9 @@ fn pack_file(path: &Path) -> io::Result<()> {
 }
 
 fn write_packed(plain: &mut File, path: &Path) -> io::Result<()> {
-    let mut encoder = GzEncoder::new(File::create(path)?, Compression::new(LEVEL));
+    let packed = File::create(path)?;
+    packed.set_permissions(plain.metadata()?.permissions())?;
+    let mut encoder = GzEncoder::new(packed, Compression::new(LEVEL));
     io::copy(&mut BufReader::with_capacity(BUFFER_BYTES, plain), &mut encoder)?;
     // The plain form is removed next.
     encoder.finish()?.sync_all()

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use partita_history::ReadError;
 
-use crate::manifest::VERSION;
+use crate::VERSION;
 
 const DAMAGED: &str = "the run is damaged, and can't be judged. Restore that file, or copy the history out of the run to check it alone";
 

@@ -6,8 +6,8 @@ use std::ops::RangeInclusive;
 use partita_history::FaultEvent;
 use serde::{Deserialize, Serialize};
 
-use crate::load_run::log_end;
 use crate::log_timestamps::{self, logged_us};
+use crate::read::log_end;
 use crate::{NodeLog, Run, read_records};
 
 /// Beside a node's log.

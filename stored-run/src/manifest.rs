@@ -11,10 +11,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use crate::compression::{self, Lines};
-use crate::{LoadError, NODE_LOG, NODES, RunFile, read_json};
-
-/// The version of a run's directory. A directory without a manifest has version 1.
-pub const VERSION: u32 = 2;
+use crate::{LoadError, NODE_LOG, NODES, RunFile, VERSION, read_json};
 
 /// The files that a run adds to line by line. Only its length shows that one was cut at the end of a line.
 const RECORDS: [RunFile; 8] = [

@@ -1,6 +1,7 @@
 //! Reads the single files of a run, plain or compressed.
 
 use std::fs::File;
+use std::io::Seek as _;
 use std::io::{self, BufReader, Read};
 use std::path::Path;
 
@@ -8,6 +9,19 @@ use partita_history::{History, jsonl};
 
 use crate::LoadError;
 use crate::compression::{self, Lines};
+
+/// How far from its end a node's log is read, in bytes. A run shortens a longer one to what matters.
+const LOG_BYTES_MAX: u64 = 16 << 20;
+
+/// The end of a node's log: where it begins, and its bytes.
+pub(crate) fn log_end(mut file: File) -> io::Result<(u64, Vec<u8>)> {
+    let start = file.seek(io::SeekFrom::Start(
+        file.metadata()?.len().saturating_sub(LOG_BYTES_MAX),
+    ))?;
+    let mut bytes = Vec::new();
+    file.take(LOG_BYTES_MAX).read_to_end(&mut bytes)?;
+    Ok((start, bytes))
+}
 
 /// The most that is read of `verdict.json`, `metrics.jsonl` or `plan.toml`, in bytes.
 const TEXT_BYTES_MAX: u64 = 256 << 20;

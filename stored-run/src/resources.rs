@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use partita_checker::findings::Series;
 use partita_history::FaultEvent;
-use partita_history::fault_span::Injection;
+use partita_history::Injection;
 use serde::{Deserialize, Serialize};
 
 /// A pool or a cache grows with the first faults, too.

@@ -2,7 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::compression;
+/// The version of a run's directory. A directory without a manifest has version 1.
+pub const VERSION: u32 = 2;
 
 /// A file of a run. `docs/reference/formats.md` has the members of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,21 +114,15 @@ impl RunFile {
     pub fn of(self, run: &Path) -> PathBuf {
         run.join(self.name())
     }
-
-    /// Its path in this run, plain or compressed, if the run has it.
-    pub fn find(self, run: &Path) -> Option<PathBuf> {
-        compression::find(&self.of(run))
-    }
-
-    pub fn is_in(self, run: &Path) -> bool {
-        self.find(run).is_some()
-    }
 }
 
 /// The folder of the nodes' own directories.
 pub const NODES: &str = "nodes";
 /// A node's log, in its own directory.
 pub const NODE_LOG: &str = "node.log";
+
+/// In a node's directory: what was collected before the node was stopped.
+pub const DIAGNOSTICS_FOLDER: &str = "diagnostics";
 
 /// A node's own directory.
 pub fn node_directory(run: &Path, node: &str) -> PathBuf {

@@ -1,6 +1,8 @@
 //! Writes the files of a run. A reader sees either what was there before, or all that is new.
 
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
+use std::io::{self, Write as _};
+use std::os::unix::fs::{OpenOptionsExt as _, PermissionsExt as _};
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
@@ -9,20 +11,50 @@ use serde::Serialize;
 
 use crate::evidence::Evidence;
 use crate::findings::StoredFindings;
-use crate::manifest::{VERSION, seal};
+use crate::manifest::seal;
 use crate::secrets::Secrets;
-use crate::{LoadError, RunFile, Summary, open};
+use crate::{LoadError, RunFile, Summary, VERSION, open};
+
+/// The mode of a file that may hold a secret.
+pub(crate) const OWNER_ONLY: u32 = 0o600;
+
+/// Leaves the new directory of a run to its owner alone. Nodes write into it whatever they like.
+pub fn close_directory(run: &Path) -> io::Result<()> {
+    fs::set_permissions(run, Permissions::from_mode(0o700))
+}
+
+/// Creates or empties a file that may hold a secret.
+pub fn create_private(path: &Path) -> io::Result<File> {
+    let mut options = File::options();
+    options
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .mode(OWNER_ONLY)
+        .open(path)
+}
+
+/// Replaces a file of a run, a hunt or a matrix run at once. Only its owner can read it.
+pub fn write_private(directory: &Path, name: &str, contents: impl AsRef<[u8]>) -> Result<(), LoadError> {
+    let (unfinished, path) = (directory.join(format!(".{name}")), directory.join(name));
+    let written = create_private(&unfinished).and_then(|mut it| it.write_all(contents.as_ref()));
+    written
+        .and_then(|()| fs::rename(&unfinished, &path))
+        .map_err(LoadError::unwritable(&path))
+}
 
 impl RunFile {
     /// Creates it, for a writer that adds to it while the run goes on.
-    pub fn create(self, run: &Path) -> std::io::Result<File> {
-        File::create_new(self.of(run))
+    pub fn create(self, run: &Path) -> io::Result<File> {
+        File::options()
+            .write(true)
+            .create_new(true)
+            .mode(OWNER_ONLY)
+            .open(self.of(run))
     }
 
     pub fn write(self, run: &Path, contents: impl AsRef<[u8]>) -> Result<(), LoadError> {
-        let (unfinished, path) = (run.join(format!(".{}", self.name())), self.of(run));
-        let written = fs::write(&unfinished, contents).and_then(|()| fs::rename(&unfinished, &path));
-        written.map_err(LoadError::unwritable(&path))
+        write_private(run, self.name(), contents)
     }
 
     pub fn write_json(self, run: &Path, data: &impl Serialize) -> Result<(), LoadError> {

@@ -1,13 +1,12 @@
 //! The events of a history, in the order in which they happened.
 
 use std::collections::BTreeMap;
-use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
 use crate::Value;
 use crate::disk_loss::DiskLoss;
-use crate::fault_span::FaultSpan;
+use crate::fault_span::{DirectedLink, FaultSpan};
 
 /// One line of a history.
 #[derive(Clone, Debug, PartialEq)]
@@ -176,21 +175,6 @@ pub struct FaultEffect {
     /// The clocks that were changed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub clocks: Vec<ClockChange>,
-}
-
-/// A one-way link from a node, or from the clients, to another.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct DirectedLink {
-    /// The sender.
-    pub from: String,
-    /// The receiver.
-    pub to: String,
-}
-
-impl fmt::Display for DirectedLink {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}>{}", self.from, self.to)
-    }
 }
 
 /// How a clock of a node was changed.

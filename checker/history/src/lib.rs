@@ -25,6 +25,7 @@ pub mod format;
 #[cfg(any(test, fuzzing))]
 pub mod fuzzing;
 pub mod history;
+mod injection;
 pub mod object;
 pub mod ordered_map;
 mod units_and_escaping;
@@ -32,12 +33,13 @@ pub mod value;
 
 pub use cause::Cause;
 pub use event::{
-    ClockChange, DirectedLink, Event, EventType, FaultEffect, FaultEvent, FaultOutcome, FaultPhase,
-    FaultValue, OpEvent,
+    ClockChange, Event, EventType, FaultEffect, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent,
 };
+pub use fault_span::DirectedLink;
 pub use format::{ReadError, jsonl};
 pub use history::{
     Call, Dialect, History, KeyGroups, MicroOp, MicroOps, Moment, OpId, Operation, Outcome, PairingError, Row,
 };
+pub use injection::Injection;
 pub use units_and_escaping::{clock, counted, duration, is_printable, printable};
 pub use value::Value;

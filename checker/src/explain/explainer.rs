@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use partita_history::fault_span::Injection;
+use partita_history::Injection;
 use partita_history::{History, OpId, Operation};
 
 use crate::engine::Object;

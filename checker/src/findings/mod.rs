@@ -3,6 +3,11 @@
 //! A [`HistoryChecker`](crate::HistoryChecker) returns its findings in [`CheckResult::findings`](crate::CheckResult::findings),
 //! and a [`Check`](crate::Check) hands them on. Their JSON form is that of `findings.json`.
 
+#![expect(
+    missing_docs,
+    reason = "these types are internal, and their members say all by their names"
+)]
+
 mod item;
 mod series;
 mod size_limits;

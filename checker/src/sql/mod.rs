@@ -6,6 +6,11 @@
 //! | `shrink` | that of what is left of the failed test case before it. It fails if the violation did not come again |
 //! | `tally` | a [`Tally`] of test cases that have no operation |
 
+#![expect(
+    missing_docs,
+    reason = "these types are internal, and their members say all by their names"
+)]
+
 mod tally;
 
 use partita_history::{History, OpId, Outcome};

@@ -31,7 +31,7 @@ macro_rules! kinds {
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
         #[non_exhaustive]
         pub enum AnomalyKind {
-            $($($kind,)*)*
+            $($(#[doc = concat!("`", $name, "`")] $kind,)*)*
             /// An anomaly of transactions. Logs have some of them too.
             Isolation(OfTransactions),
             /// A script or a user's own check has named it.
@@ -50,6 +50,7 @@ macro_rules! kinds {
                 }
             }
 
+            /// The family of objects that has this kind.
             pub fn family(self) -> AnomalyFamily {
                 match self {
                     $($(AnomalyKind::$kind)|* => AnomalyFamily::$family,)*

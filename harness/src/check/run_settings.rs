@@ -141,8 +141,9 @@ mod tests {
             (Some("list-append"), Some(Level::Causal), isolation.clone()),
             "a killed run has only its plan"
         );
-        let verdict = r#"{"checks":[{"checker":"processes","model":""},
-            {"model":"rw-register","isolation":{"consistency":"serializable","levels":[]}}]}"#;
+        let verdict = r#"{"checks":[{"checker":"processes","verdict":"valid","reason":""},
+            {"checker":"isolation","verdict":"valid","reason":"","model":"rw-register",
+             "isolation":{"consistency":"serializable","levels":[]}}]}"#;
         let simulated = (Some("rw-register"), Some(Level::Serializable), None);
         assert_eq!(beside("", verdict), simulated, "a simulated run has no plan");
         assert_eq!(

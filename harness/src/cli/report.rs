@@ -1,4 +1,4 @@
-//! `partita report RUN`: writes the report of a run again, or a bug report.
+//! `partita report RUN`: writes the report of a run again, a bug report, or a copy without secrets.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -31,9 +31,15 @@ pub(super) struct Arguments {
     /// Write what a maintainer needs into this directory: a page of Markdown for a tracker, and an archive that repeats the run
     #[arg(long, value_name = "DIR", conflicts_with = "markdown")]
     bug_report: Option<PathBuf>,
+    /// Copy the directory of a run, a hunt or a matrix run into this new directory, without its secrets
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["open", "markdown", "svg", "bug_report"])]
+    export: Option<PathBuf>,
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
+    if let Some(to) = &arguments.export {
+        return export(&arguments.run, to);
+    }
     let drawing = (arguments.svg.as_ref()).map(|file| Output::claim(file, Kind::Drawing, &[]));
     let drawing = drawing.transpose().map_err(Failure::Usage)?;
     let mut run = partita_stored_run::load(&arguments.run).map_err(failure)?;
@@ -54,6 +60,30 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     if arguments.open {
         open(&path)?;
     }
+    Ok(Verdict::Valid)
+}
+
+fn export(from: &Path, to: &Path) -> Result<Verdict, Failure> {
+    let source = from.canonicalize().ok().filter(|it| it.is_dir());
+    let source = source.ok_or_else(|| usage!("`{}` is not a directory", from.display()))?;
+    let cannot = |error| {
+        usage!(
+            "--export: `{}` can't be made: {error}; name a new directory",
+            to.display()
+        )
+    };
+    let absolute = std::path::absolute(to).map_err(cannot)?;
+    let nearest = absolute.ancestors().find_map(|it| it.canonicalize().ok());
+    if nearest.is_some_and(|it| it.starts_with(&source)) {
+        return Err(usage!(
+            "--export: `{}` lies in `{}`; name a directory beside it",
+            to.display(),
+            from.display()
+        ));
+    }
+    crate::os::files::create_new(to).map_err(cannot)?;
+    partita_stored_run::export(&source, to).map_err(failure)?;
+    print(&format!("{}\n", to.display()));
     Ok(Verdict::Valid)
 }
 
@@ -122,9 +152,6 @@ fn bug_report(report: &Report<'_>, directory: &Path) -> Result<(), Failure> {
     for file in &written.packed {
         super::say(&format!("packed {}", printable(&file.to_string_lossy())));
     }
-    super::say(
-        "the archive has the logs and these files as they are: look for secrets before you publish it",
-    );
     print(&format!(
         "{}\n{}\n",
         written.page.display(),

@@ -18,7 +18,7 @@ pub(super) struct Arguments {
     /// The folder of runs and matrix runs
     #[arg(default_value = "runs")]
     dir: PathBuf,
-    /// The address to listen on; others can read all runs unless it is a loopback address
+    /// The address to listen on; whoever knows the URL that is printed can read the runs
     #[arg(long, default_value = "127.0.0.1:8642")]
     listen: SocketAddr,
 }
@@ -45,11 +45,13 @@ pub(super) fn serve(dir: &Path, listen: SocketAddr) -> Result<Verdict, Failure> 
             .map_err(Failure::Usage)?;
         let address = listener.local_addr().context("the server's address is unknown")?;
         if !address.ip().is_loopback() {
-            say("warning: this is not a loopback address: others can read all runs");
+            say("warning: this is not a loopback address, and the connection is not encrypted");
         }
-        print(&format!("http://{address}/\n"));
+        let draw = || getrandom::u64().context("can't draw a token");
+        let token = format!("{:016x}{:016x}", draw()?, draw()?);
+        print(&format!("http://{address}/{token}/\n"));
         tokio::select! {
-            () = server::serve(listener, root) => {}
+            () = server::serve(listener, root, dir.to_owned(), token) => {}
             interrupted = tokio::signal::ctrl_c() => interrupted.context("can't listen for signals")?,
         }
         Ok(Verdict::Valid)

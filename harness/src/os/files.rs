@@ -75,10 +75,7 @@ pub(crate) fn error_at(path: &Path, text: &str, span: Range<usize>, what: &str) 
 
 /// Writes a file atomically.
 pub(crate) fn write(directory: &Path, name: &str, contents: &str) -> anyhow::Result<()> {
-    let new = directory.join(format!(".{name}"));
-    fs::write(&new, contents)
-        .and_then(|()| fs::rename(&new, directory.join(name)))
-        .with_context(|| format!("`{}` can't be written", directory.join(name).display()))
+    Ok(partita_stored_run::write_private(directory, name, contents)?)
 }
 
 /// Creates a directory that must not exist yet, and its parents.

@@ -3,20 +3,33 @@
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Seek, Write};
 
+use partita_stored_run::secrets::Secrets;
 use rustix::fs::{SeekFrom, seek};
 use tar::{Builder, Header, HeaderMode};
 
 use crate::os::safe_open::{Entry, entries, open_in};
 
-/// Writes all files of a directory, which is called `name` in the archive.
-pub(crate) fn write(directory: &File, name: &str, out: &mut impl Write) -> io::Result<()> {
+/// Writes all files of a run without its secrets. The run is called `name` in the archive.
+pub(crate) fn write(run: &File, name: &str, secrets: &Secrets, out: &mut impl Write) -> io::Result<()> {
     let mut archive = Builder::new(out);
-    append(&mut archive, directory, name)?;
+    append_masked(&mut archive, run, name, secrets)?;
     archive.into_inner()?;
     Ok(())
 }
 
-/// The same, into an archive that has more.
+/// Adds all files of a directory without these secrets.
+pub(crate) fn append_masked(
+    archive: &mut Builder<impl Write>,
+    directory: &File,
+    name: &str,
+    secrets: &Secrets,
+) -> io::Result<()> {
+    each_file(directory, name, &mut |name, file| {
+        add(secrets.masked(file)?, name, archive)
+    })
+}
+
+/// Adds all files of a directory as they are, for a machine of the same user.
 pub(crate) fn append(archive: &mut Builder<impl Write>, directory: &File, name: &str) -> io::Result<()> {
     each_file(directory, name, &mut |name, file| add(file, name, archive))
 }
@@ -127,7 +140,7 @@ mod tests {
 
         let directory = File::open(&run).unwrap();
         let mut tar = Vec::new();
-        write(&directory, "run", &mut tar).unwrap();
+        write(&directory, "run", &Secrets::default(), &mut tar).unwrap();
         let listed = size(&directory).unwrap();
         assert!(listed < 100_000, "{listed}");
         // Each file costs a header and is rounded up, and the end is marked.

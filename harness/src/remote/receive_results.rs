@@ -69,6 +69,15 @@ fn store(output: impl Read, shard: u64, directory: &Path, report: Report<'_>) ->
         if name.starts_with("runs") {
             // This refuses paths that lead elsewhere.
             entry.unpack_in(directory)?;
+            // The archive has only files, so their folders got the usual mode.
+            if let Some(run) = name
+                .iter()
+                .nth(1)
+                .filter(|_| name.iter().count() > 2)
+                .filter(|it| *it != "..")
+            {
+                partita_stored_run::close_directory(&directory.join("runs").join(run))?;
+            }
             if name.ends_with(RunFile::Manifest.name()) {
                 arrived.extend(name.parent().map(|it| directory.join(it)));
             }

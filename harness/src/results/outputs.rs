@@ -63,7 +63,10 @@ impl Overview<'_> {
         ];
         let written = texts.map(|(output, text)| {
             check_one(&self.directory, output)?;
-            files::write(&self.directory, output.0, &text)
+            files::write(&self.directory, output.0, &text)?;
+            // These hide secrets, and a CI system may read them as another user.
+            let readable = std::os::unix::fs::PermissionsExt::from_mode(0o644);
+            Ok(std::fs::set_permissions(self.directory.join(output.0), readable)?)
         });
         written.into_iter().collect()
     }

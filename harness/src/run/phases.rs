@@ -7,15 +7,16 @@ use std::sync::Arc;
 use futures_util::future::OptionFuture;
 use partita_checker::Verdict;
 use partita_nemesis::Cluster;
+use partita_stored_run::EndReason;
 use partita_stored_run::evidence::{Nodes, Watched};
 use partita_stored_run::secrets::Secrets;
-use partita_stored_run::{EndReason, Summary};
 use partita_targets::Remark;
 use tokio::task::JoinSet;
 
 use super::cluster::recording;
 use super::cluster::setup::RunContext;
 use super::cluster::startup::{self, LiveCluster};
+use super::finish::conclusion::Ran;
 use super::finish::judging::{self, Judging};
 use super::finish::{after_verdict, diagnostics, last_look, store_evidence, teardown, used_files};
 use super::observe::exits::EarlyRecord;
@@ -30,15 +31,6 @@ use super::watchers::online_checker::{OnlineChecker, Tap};
 use super::{load, recovery};
 use crate::judge;
 use crate::plan::Load;
-
-/// What has come of a run whose nodes are stopped.
-pub(crate) struct Ran {
-    /// The verdict, whose violations are not explained yet. After an error it may only say which run this is.
-    pub(crate) summary: Summary,
-    /// `None` if the run was interrupted before clients began. An error says that the harness failed or the target did not start.
-    pub(crate) judging: anyhow::Result<Option<Judging>>,
-    pub(crate) departures: Departures,
-}
 
 /// Runs the plan, up to the verdict. No node outlives this call.
 pub(crate) async fn execute(run: &RunContext<'_>) -> Ran {

@@ -165,7 +165,8 @@ impl RunIndex {
     /// The median and the 99th percentile of a run's latency, in milliseconds, if it has a history.
     pub(super) fn latency(&self, row: &RunRow) -> Option<(f64, f64)> {
         let open = |name: &str| open_file(&self.root, &format!("{}/{name}", row.path)).ok();
-        let file = open(RunFile::History.name()).or_else(|| open("history.jsonl.gz"))?;
+        let history = RunFile::History.name();
+        let file = open(history).or_else(|| open(&format!("{history}.gz")))?;
         let options = format::Options {
             cut_short: true,
             ..format::Options::default()

@@ -4,6 +4,7 @@ use std::convert::Infallible;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Write};
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +19,9 @@ use hyper::service::service_fn;
 use hyper::{Method, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use partita_stored_run::RunFile;
+use partita_stored_run::secrets::Secrets;
 use rustix::fs::FileType;
+use sha2::{Digest as _, Sha256};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, mpsc};
 
@@ -42,9 +45,19 @@ const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; script-src 
 type Body = UnsyncBoxBody<Bytes, io::Error>;
 type Response = hyper::Response<Body>;
 
-/// Serves runs until it is ended from outside.
-pub(crate) async fn serve(listener: TcpListener, root: File) {
-    let runs = Arc::new(RunIndex::new(root));
+/// What is served.
+struct Site {
+    runs: RunIndex,
+    /// The path of the served directory.
+    folder: PathBuf,
+    /// The first part of every path. Other users of the machine can reach the port, but don't know this.
+    token: String,
+}
+
+/// Serves the runs in `folder`, which is open as `root`, until it is ended from outside.
+pub(crate) async fn serve(listener: TcpListener, root: File, folder: PathBuf, token: String) {
+    let runs = RunIndex::new(root);
+    let site = Arc::new(Site { runs, folder, token });
     let local = listener
         .local_addr()
         .is_ok_and(|address| address.ip().is_loopback());
@@ -57,9 +70,9 @@ pub(crate) async fn serve(listener: TcpListener, root: File) {
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };
-        let runs = Arc::clone(&runs);
+        let site = Arc::clone(&site);
         tokio::spawn(async move {
-            let service = service_fn(|request| answer(Arc::clone(&runs), local, request));
+            let service = service_fn(|request| answer(Arc::clone(&site), local, request));
             // A client that disconnects is not an error.
             let _ = http1::Builder::new()
                 .timer(TokioTimer::new())
@@ -72,7 +85,7 @@ pub(crate) async fn serve(listener: TcpListener, root: File) {
 }
 
 async fn answer(
-    runs: Arc<RunIndex>,
+    site: Arc<Site>,
     local: bool,
     request: hyper::Request<Incoming>,
 ) -> Result<Response, Infallible> {
@@ -90,7 +103,7 @@ async fn answer(
             request.uri().path().to_owned(),
             request.uri().query().map(str::to_owned),
         );
-        let found = tokio::task::spawn_blocking(move || find(&runs, &path, query.as_deref().unwrap_or("")));
+        let found = tokio::task::spawn_blocking(move || find(&site, &path, query.as_deref().unwrap_or("")));
         let broke = |_| refuse(StatusCode::INTERNAL_SERVER_ERROR, "this page failed");
         found.await.unwrap_or_else(broke)
     };
@@ -119,13 +132,30 @@ fn is_local(host: &str) -> bool {
             .is_ok_and(|address| address.is_loopback())
 }
 
-fn find(runs: &RunIndex, path: &str, query: &str) -> Response {
+fn find(site: &Site, path: &str, query: &str) -> Response {
+    let (token, path) = path.split_at_checked(1 + site.token.len()).unwrap_or_default();
+    // Digests are compared, so that the time of a refusal says nothing of the token.
+    if Sha256::digest(token) != Sha256::digest(format!("/{}", site.token)) {
+        return refuse(
+            StatusCode::FORBIDDEN,
+            "open the whole address that `partita serve` has printed",
+        );
+    }
+    // Only links have this, since the quotes in a page's text are escaped.
+    let html = |page: String| {
+        whole(
+            StatusCode::OK,
+            "text/html; charset=utf-8",
+            page.replace("=\"/", &format!("=\"{token}/")),
+        )
+    };
+    let runs = &site.runs;
     let nothing = || refuse(StatusCode::NOT_FOUND, "there is no such page");
     let Some(path) = decode(path) else {
         return nothing();
     };
     let form = form(query);
-    if path == "/" {
+    if path.is_empty() || path == "/" {
         return html(index_page::page(runs, &form));
     }
     if path == "/compare" {
@@ -144,9 +174,10 @@ fn find(runs: &RunIndex, path: &str, query: &str) -> Response {
     {
         let directory = is_run(&runs.root, name).then(|| open_directory(&runs.root, name));
         return directory.flatten().map_or_else(nothing, |directory| {
+            let secrets = Secrets::within(&site.folder.join(name));
             let name = name.rsplit('/').next().unwrap_or(name).to_owned();
             streamed("application/x-tar", move |out| {
-                tar_archive::write(&directory, &name, out)
+                tar_archive::write(&directory, &name, &secrets, out)
             })
         });
     }
@@ -155,11 +186,22 @@ fn find(runs: &RunIndex, path: &str, query: &str) -> Response {
     };
     match open_beneath(&runs.root, path) {
         Ok(Entry::Directory(directory)) => listing(&directory, path).map_or_else(|_| nothing(), html),
-        Ok(Entry::File(mut file)) => streamed(kind(&runs.root, path), move |out| {
-            io::copy(&mut file, out).map(|_| ())
-        }),
+        Ok(Entry::File(file)) => {
+            let secrets = secrets_of(&site.folder, path);
+            streamed(kind(&runs.root, path), move |out| {
+                io::copy(&mut secrets.masked(file)?, out).map(drop)
+            })
+        }
         Err(_) => nothing(),
     }
+}
+
+/// The secrets of the run that has this file, or else of the runs beside the file.
+fn secrets_of(served: &Path, file: &str) -> Secrets {
+    let folders = Vec::from_iter(Path::new(file).ancestors().skip(1).map(|it| served.join(it)));
+    // The outermost, since a node may imitate a run.
+    let run = folders.iter().rfind(|it| partita_stored_run::looks_like_run(it));
+    Secrets::within(run.or(folders.first()).map_or(served, |it| it))
 }
 
 /// The content type. Only our own reports are HTML; a file that a node wrote is text, whatever its name.
@@ -186,7 +228,10 @@ fn is_page(root: &File, path: &str) -> bool {
         [_] => None,
         ["runs", _] => Some(""),
         [matrix, "runs", _] => Some(*matrix),
-        [_, _] => return [RunFile::Report.name(), "messages.svg"].contains(&name) && is_in_store(root, home),
+        [_, _] => {
+            return [RunFile::Report.name(), RunFile::MaelstromMessages.name()].contains(&name)
+                && is_in_store(root, home);
+        }
         _ => return false,
     };
     match name {
@@ -219,10 +264,6 @@ fn listing(directory: &File, path: &str) -> io::Result<String> {
         items
     );
     Ok(crate::text::html_builder::page(path, &body))
-}
-
-fn html(page: String) -> Response {
-    whole(StatusCode::OK, "text/html; charset=utf-8", page)
 }
 
 fn refuse(status: StatusCode, why: &str) -> Response {

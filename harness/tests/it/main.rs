@@ -87,6 +87,7 @@ mod runs;
 mod same_in_all_formats;
 mod schemas;
 mod scripts;
+mod secrets;
 mod seeds;
 mod serving;
 mod shards;

@@ -12,6 +12,7 @@ use crate::support::partita;
 pub(crate) struct Server {
     child: Child,
     address: String,
+    token: String,
 }
 
 impl Server {
@@ -25,12 +26,13 @@ impl Server {
         BufReader::new(child.stdout.take().unwrap())
             .read_line(&mut line)
             .unwrap();
-        let address = line
-            .trim()
-            .trim_start_matches("http://")
-            .trim_end_matches('/')
-            .to_owned();
-        Server { child, address }
+        let url = line.trim().trim_start_matches("http://").trim_end_matches('/');
+        let (address, token) = url.split_once('/').map(|it| (it.0.into(), it.1.into())).unwrap();
+        Server {
+            child,
+            address,
+            token,
+        }
     }
 
     /// Head and body, of a path that is sent as it stands.
@@ -38,7 +40,8 @@ impl Server {
         let mut stream = TcpStream::connect(&self.address).unwrap();
         write!(
             stream,
-            "GET {path} HTTP/1.1\r\nhost: {host}\r\nconnection: close\r\n\r\n"
+            "GET /{}{path} HTTP/1.1\r\nhost: {host}\r\nconnection: close\r\n\r\n",
+            self.token
         )
         .unwrap();
         let mut answer = Vec::new();
@@ -148,7 +151,10 @@ fn runs_are_found_filtered_compared_and_downloaded() {
     let (head, _) = server.get(&format!("/files/{run}/nodes/n1/report.html"));
     assert!(head.contains("text/plain"), "{head}");
     let (_, listing) = server.get("/files/");
-    assert!(listing.contains(&format!("\"/files/{run}/\"")), "{listing}");
+    assert!(
+        listing.contains(&format!("\"/{}/files/{run}/\"", server.token)),
+        "{listing}"
+    );
     let (_, both) = server.get(&format!(
         "/compare?a={run}&b=%3Cimg%20src%3Dx%20onerror%3Dalert(1)%3E"
     ));
@@ -170,7 +176,7 @@ fn runs_are_found_filtered_compared_and_downloaded() {
 #[test]
 fn paths_cannot_escape_the_root_and_names_are_escaped() {
     let home = Folder::new();
-    let server = Server::of(&make_runs(home.path()));
+    let mut server = Server::of(&make_runs(home.path()));
     let secret = home.path().join("secret").display().to_string();
     for path in [
         "/files/../secret",
@@ -208,6 +214,11 @@ fn paths_cannot_escape_the_root_and_names_are_escaped() {
     }
     let (head, _) = server.ask("/", "evil.example");
     assert!(head.starts_with("HTTP/1.1 403"), "{head}");
+    for token in ["files".to_owned(), "0".repeat(server.token.len())] {
+        server.token = token;
+        let (head, _) = server.get("/");
+        assert!(head.starts_with("HTTP/1.1 403"), "{head}");
+    }
 }
 
 #[test]

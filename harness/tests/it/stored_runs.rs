@@ -339,7 +339,7 @@ fn runs_of_earlier_releases_keep_their_verdicts_and_open_at_the_violation() {
                 assert_eq!(stored_verdict(&run), *recorded, "{name}");
             }
             // This run was killed after two nodes had led one term.
-            None => assert!(transcript(&home, "check").contains("INVALID"), "{name}"),
+            None => assert!(transcript(&home, "check").contains("invalid"), "{name}"),
         }
         if recorded.is_none_or(|it| it["verdict"] == "invalid") {
             let finding = main_finding(&run);

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
+use partita_stored_run::evidence::{Evidence, Extent};
 use serde_json::{Value, json};
 
 use crate::folder::Folder;
@@ -21,7 +22,7 @@ fn said(home: &Path, line: &str) -> (Option<i32>, String) {
 }
 
 /// The exit code of `check`. Each call is `[f, argument, result]` on the key `k`; the first ends at 5, the next at 15.
-fn checked(model: &str, calls: &Value, circumstances: &Value) -> Option<i32> {
+fn checked(model: &str, calls: &Value, evidence: &Value) -> Option<i32> {
     let (home, mut lines) = (Folder::new(), String::new());
     for (at, call) in calls.as_array().unwrap().iter().enumerate() {
         for (time, kind, value) in [(10 * at, "invoke", &call[1]), (10 * at + 5, "ok", &call[2])] {
@@ -32,14 +33,14 @@ fn checked(model: &str, calls: &Value, circumstances: &Value) -> Option<i32> {
     }
     let script =
         "from partita import *\nserve(Promises('shop', AtLeastOnce('do', 'list'), AtMostOnce('do', 'list')))";
-    for (name, text) in [
-        ("history.jsonl", &*lines),
-        ("circumstances.json", &circumstances.to_string()),
-        ("plan.toml", ""),
-        ("once.py", script),
-    ] {
+    for (name, text) in [("history.jsonl", &*lines), ("plan.toml", ""), ("once.py", script)] {
         fs::write(home.path().join(name), text).unwrap();
     }
+    let evidence = Evidence {
+        extent: Extent::Results,
+        ..serde_json::from_value(evidence.clone()).unwrap()
+    };
+    evidence.write(home.path()).unwrap();
     said(home.path(), &format!("check history.jsonl --model {model}")).0
 }
 

@@ -17,7 +17,9 @@ use crate::node::{OsError, ProcessState};
 /// What Partita has done to a node.
 #[derive(Clone, Copy, Debug)]
 pub enum NodeChange {
+    /// Its process was started.
     Started,
+    /// Its data was deleted.
     Wiped,
 }
 

@@ -49,6 +49,7 @@ pub trait ClusterOperator: Send + Sync {
         false
     }
 
+    /// The operator who restores backups, if the target has such a procedure.
     fn rewinder(&self) -> Option<&dyn Rewinder> {
         None
     }
@@ -110,13 +111,16 @@ pub trait ClusterOperator: Send + Sync {
 
 /// An operator who can take the cluster back to an earlier state.
 pub trait Rewinder: Sync {
+    /// Whether one command restores the running cluster.
     fn restores_online(&self) -> bool;
 
+    /// The commands of one step at this node.
     fn commands(&self, step: ProcedureStep, node: usize) -> Result<Vec<StepCommand>, String>;
 
     /// The command of a member, or of a survivor that is forced to be a cluster.
     fn member_command(&self, node: usize, is_forced: bool) -> Result<CommandSpec, String>;
 
+    /// Says why a procedure must not begin now, if that is so.
     fn may_begin(&self) -> Result<(), String>;
 
     /// From now on, what was acknowledged after that moment may be gone.

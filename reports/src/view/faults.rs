@@ -1,6 +1,7 @@
 //! The data for the faults: bands on the timeline, lines among the logs, and a table of their phases.
 
-use partita_history::fault_span::{Between, Injection};
+use partita_history::Injection;
+use partita_history::fault_span::Between;
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, clock};
 use partita_stored_run::cause::Clues;
 use partita_stored_run::crash_between::ends_node;

@@ -95,8 +95,8 @@ fn a_packed_run_reads_as_before() {
     let run = written(&sample::invalid(&brief()));
     let at = |name: &str| run.directory.join(name);
     let history = fs::read(at("history.jsonl")).unwrap();
-    for cut in [0, 9] {
-        fs::write(at("history.jsonl"), &history[..history.len() - cut]).unwrap();
+    for unfinished in [&b""[..], b"{\"time\":"] {
+        fs::write(at("history.jsonl"), [&history, unfinished].concat()).unwrap();
         let before = load(&run.directory).unwrap();
         compression::pack(&run.directory).unwrap();
         assert!(!at("history.jsonl").exists() && !at("metrics.jsonl").exists());
@@ -210,7 +210,7 @@ fn a_directory_that_is_no_run_is_refused() {
 }
 
 #[test]
-fn a_verdict_of_another_history_does_no_harm() {
+fn a_verdict_of_another_history_is_refused() {
     let run = written(&sample::invalid(&brief()));
     let other = written(&sample::harness_failure());
     fs::copy(
@@ -218,16 +218,11 @@ fn a_verdict_of_another_history_does_no_harm() {
         other.directory.join("verdict.json"),
     )
     .unwrap();
-    let loaded = load(&other.directory).unwrap();
+    let error = load(&other.directory).unwrap_err().to_string();
     assert!(
-        loaded
-            .notes
-            .iter()
-            .any(|note| note.contains("do not belong together")),
-        "{:?}",
-        loaded.notes
+        error.contains("history.jsonl: has 0 completed operations, where the run judged"),
+        "{error}"
     );
-    assert!(data(&html(&loaded)).contains(r#""operations":[],"edges":[]"#));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Hides secrets in all that pages and summaries are made from.
+//! Finds a run's secrets, and hides them in all that pages and summaries are made from.
 //!
 //! A secret is found by its name or its shape, and is then hidden by its value wherever it stands. So a story keeps its fencing tokens
 //! and terms, and a password is hidden in a log line that does not say what it is.
@@ -8,9 +8,11 @@ mod patterns;
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::io::{self, BufReader, Write};
+use std::io::{self, BufReader};
+use std::ops::Range;
 use std::path::Path;
 
+use memchr::memmem;
 use partita_history::{History, Value, format, jsonl};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -26,6 +28,8 @@ const LENGTH_MIN: usize = 6;
 const LINES_MAX: usize = 200;
 /// Each costs a pass over the logs and the history.
 const LEARNT_MAX: usize = 32;
+/// How far from a plain word the name may stand that makes it a secret, in bytes.
+const NAME_DISTANCE_MAX: usize = 256;
 
 #[derive(Debug, Default)]
 pub struct Secrets {
@@ -92,29 +96,86 @@ impl Secrets {
         })
     }
 
-    /// Overwrites them in the nodes' logs, since a later report may be made without the environment that has them. Each byte keeps its
-    /// place, because other files give times to offsets.
-    pub fn blank_in_logs(&self, run: &Run) -> io::Result<()> {
-        let is_set =
-            |secret: &&String| std::env::vars_os().any(|it| it.1.to_string_lossy().contains(*secret));
-        for secret in self.values.iter().filter(is_set) {
-            let logs = run
-                .summary
-                .nodes
-                .iter()
-                .map(|it| run.directory.join("nodes").join(it).join("node.log"));
-            for log in logs.filter(|it| it.symlink_metadata().is_ok_and(|it| it.is_file())) {
-                let mut bytes = fs::read(&log)?;
-                let places = Vec::from_iter(memchr::memmem::find_iter(&bytes, secret));
-                places
-                    .iter()
-                    .for_each(|&at| bytes[at..at + secret.len()].fill(b'*'));
-                if !places.is_empty() {
-                    File::options().write(true).open(log)?.write_all(&bytes)?;
-                }
-            }
+    /// The secrets of a run, or of all runs in a folder.
+    pub fn within(directory: &Path) -> Secrets {
+        // Secrets are learnt only from the system of a definition. A damaged run still has those that it was given.
+        let loaded = RunFile::Definition
+            .is_in(directory)
+            .then(|| crate::load(directory));
+        let Some(Ok(run)) = loaded else {
+            return Secrets::given_within(directory);
+        };
+        Secrets::of(&run)
+    }
+
+    fn given_within(directory: &Path) -> Secrets {
+        let mut all = Secrets::given(directory);
+        let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+        let folders = entries.filter(|it| it.file_type().is_ok_and(|it| it.is_dir()));
+        for folder in folders.take_while(|_| !crate::looks_like_run(directory)) {
+            let Secrets { values, words } = Secrets::given_within(&folder.path());
+            all.values.extend(values);
+            all.words.extend(words);
         }
-        Ok(())
+        for list in [&mut all.values, &mut all.words] {
+            list.sort_by(|a, b| b.len().cmp(&a.len()).then(a.cmp(b)));
+            list.dedup();
+        }
+        all
+    }
+
+    /// Keeps those that only this process knows, since its environment has them.
+    pub(crate) fn of_environment(mut self) -> Secrets {
+        let values = Vec::from_iter(std::env::vars_os().map(|it| it.1.display().to_string()));
+        for list in [&mut self.values, &mut self.words] {
+            list.retain(|secret| values.iter().any(|it| it.contains(secret)));
+        }
+        self
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.values.is_empty() && self.words.is_empty()
+    }
+
+    /// Where they stand in these bytes, as they are or as JSON escapes them. The places are in order, and don't overlap.
+    pub fn places(&self, bytes: &[u8]) -> Vec<Range<usize>> {
+        let find = |secret: &String| {
+            let quoted = Json::from(secret.as_str()).to_string();
+            let forms = BTreeSet::from([secret.as_str(), &quoted[1..quoted.len() - 1]]);
+            let of_form =
+                |form: &str| Vec::from_iter(memmem::find_iter(bytes, form).map(|at| at..at + form.len()));
+            Vec::from_iter(forms.into_iter().flat_map(of_form))
+        };
+        let is_named = |word: &Range<usize>| {
+            let near = word.start.saturating_sub(NAME_DISTANCE_MAX);
+            let line = memchr::memrchr(b'\n', &bytes[near..word.start]).map_or(near, |at| near + at + 1);
+            let named = patterns::secret_places(&bytes[line..bytes.len().min(word.end + NAME_DISTANCE_MAX)]);
+            named.iter().any(|it| it.contains(&(word.start - line)))
+        };
+        let words = self.words.iter().flat_map(find).filter(is_named);
+        let mut places = Vec::from_iter(self.values.iter().flat_map(find).chain(words));
+        places.sort_by_key(|it| it.start);
+        places.dedup_by(|next, last| {
+            let overlaps = next.start < last.end;
+            if overlaps {
+                last.end = last.end.max(next.end);
+            }
+            overlaps
+        });
+        places
+    }
+
+    /// How many bytes on each side of a place decide whether it holds a secret.
+    pub(crate) fn reach(&self) -> usize {
+        // An escape has at most six bytes.
+        NAME_DISTANCE_MAX
+            + 6 * self
+                .values
+                .iter()
+                .chain(&self.words)
+                .map(String::len)
+                .max()
+                .unwrap_or(0)
     }
 
     fn is_in(&self, text: &str) -> bool {
@@ -162,7 +223,7 @@ impl Secrets {
 
     /// Changes only what was loaded, and not the run's files. Returns whether its history had a secret.
     pub fn hide_in_run(&self, run: &mut Run) -> bool {
-        if self.values.is_empty() && self.words.is_empty() {
+        if self.is_empty() {
             return false;
         }
         self.hide_in(&mut run.summary);

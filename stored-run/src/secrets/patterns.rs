@@ -1,5 +1,7 @@
 //! Finds secrets by the names next to them and by their shapes.
 
+use std::ops::Range;
+
 /// What stands in the place of a secret.
 pub const HIDDEN: &str = "***";
 
@@ -133,26 +135,32 @@ fn literals(sql: &str, quotes: &[u8], numbers: bool) -> String {
 
 /// In SQL, what follows a name is a placeholder, a column or a literal that is hidden already.
 fn named(text: &str, sql: bool) -> String {
-    named_telling(text, sql, &mut |_| {})
+    named_telling(text.as_bytes(), sql, &mut |_| {})
+}
+
+/// Where [`mask`] finds a secret by its name or its shape.
+pub(super) fn secret_places(text: &[u8]) -> Vec<Range<usize>> {
+    let mut places = Vec::new();
+    named_telling(text, false, &mut |place| places.push(place));
+    places
 }
 
 /// The first word of each secret that [`mask`] finds by its name or its shape.
 pub fn found_secrets(text: &str) -> Vec<String> {
-    let mut found = Vec::new();
-    named_telling(text, false, &mut |hidden| {
-        let hidden = String::from_utf8_lossy(hidden);
+    let first_word = |place: Range<usize>| {
+        let hidden = String::from_utf8_lossy(&text.as_bytes()[place]);
         let mut words = hidden.split(|it: char| it.is_whitespace() || "\"',;".contains(it));
-        found.extend(
-            words
-                .find(|it| !it.is_empty() && !among("bearer basic token", it.as_bytes()))
-                .map(str::to_owned),
-        );
-    });
-    found
+        let word = words.find(|it| !it.is_empty() && !among("bearer basic token", it.as_bytes()));
+        word.map(str::to_owned)
+    };
+    secret_places(text.as_bytes())
+        .into_iter()
+        .filter_map(first_word)
+        .collect()
 }
 
-fn named_telling(text: &str, sql: bool, tell: &mut dyn FnMut(&[u8])) -> String {
-    let (mut rest, mut out) = (text.as_bytes(), Vec::new());
+fn named_telling(text: &[u8], sql: bool, tell: &mut dyn FnMut(Range<usize>)) -> String {
+    let (mut rest, mut out) = (text, Vec::new());
     while !rest.is_empty() {
         let length = match rest {
             [b'\\', b'x', a, b, ..] if a.is_ascii_hexdigit() && b.is_ascii_hexdigit() => 4,
@@ -182,7 +190,8 @@ fn named_telling(text: &str, sql: bool, tell: &mut dyn FnMut(&[u8])) -> String {
         out.extend(&rest[..kept]);
         if hidden > 0 {
             out.extend(HIDDEN.bytes());
-            tell(&rest[kept..kept + hidden]);
+            let start = text.len() - rest.len() + kept;
+            tell(start..start + hidden);
         }
         rest = &rest[kept + hidden..];
     }

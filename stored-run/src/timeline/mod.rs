@@ -8,11 +8,12 @@
 
 mod log_reader;
 mod tenures;
+mod unread_logs;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use crate::measures::is_leader as leads;
-use partita_history::fault_span::Injection;
+use partita_history::Injection;
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
 use partita_target::Status;
 
@@ -62,7 +63,7 @@ impl Timeline {
         };
         let stored = stored.map(|it| crate::shown_group::shown(run, &it).unwrap_or(it));
         let mut record = stored.unwrap_or_else(|| NodeRecord::of_metrics(run.metrics.clone()));
-        crate::upgrade::logs::fill_in(&mut record, run);
+        unread_logs::fill_in(&mut record, run);
         Timeline {
             problem,
             ..Timeline::of(&record)

@@ -6,11 +6,10 @@
 //! - It has only a verdict. Much of what the run saw is then known by the results of its checks and by its facts.
 //! - It has neither, because the run was killed.
 //!
-//! Only here may the code read what a fact or a reason says. Fault events and logs are large, so [`faults`] and [`logs`] fill in what
-//! those lack when they are read.
+//! Only here may the code read what a fact or a reason says. Fault events are part of the history, so [`add_effects`] fills in
+//! what they lack when that is read.
 
 mod faults;
-pub(crate) mod logs;
 
 use std::path::Path;
 
@@ -18,12 +17,12 @@ use partita_checker::{Analysis, Model, Verdict};
 use serde::Deserialize;
 
 pub use self::faults::add_effects;
+use crate::VERSION;
 use crate::evidence::recovery_failure::{LAGS, LEADS_BEHIND, RecoveryFailure};
 use crate::evidence::{
     Conditions, Crash, Doubt, Evidence, Extent, LoggedError, NEVER_RIGHT, Recovery, Results, Settling,
     UnpromisedKill,
 };
-use crate::manifest::VERSION;
 use crate::{
     CheckKind, Coverage, Details, FINAL_READS_BEGAN, LOAD_ENDED, LoadError, LongestOutages, NOT_CONVERGED,
     NOT_RECOVERED, NOT_SETTLED, RunFile, Summary, TIME_ZERO, log_timestamps, read_json,
@@ -223,6 +222,12 @@ fn doubt(check: &Analysis) -> Option<Doubt> {
     let rest = check.reason.strip_prefix("virtual time ")?;
     let (calls, _) = rest.split_once(", and no run in real time has confirmed")?;
     Some(Doubt::UnlikeLinux(calls.into()))
+}
+
+/// Whether shrinking has kept this run of a test case. Before there was `cause.json`, only a fact said so.
+pub fn is_kept_test_case(run: &Path) -> bool {
+    let verdict = read_json::<Summary>(&RunFile::Verdict.of(run));
+    matches!(verdict, Ok(Some(it)) if it.facts.contains_key(crate::SHRUNK_STEPS))
 }
 
 /// A fact such as `12345 ms`.

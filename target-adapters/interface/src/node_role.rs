@@ -20,6 +20,7 @@ pub struct Role {
     pub waits_for: &'static [usize],
     /// The indexes of the roles to which it may send requests.
     pub calls: &'static [usize],
+    /// When its nodes are started again.
     pub restart: Restart,
     /// Whether a run may restart its nodes, to see if that frees work which stands still.
     pub is_restarted_when_stuck: bool,
@@ -28,9 +29,11 @@ pub struct Role {
 /// After which exits of its own a node is started again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Restart {
+    /// After none.
     No,
     /// At most so many times, if there is a limit.
     OnFailure(Option<u64>),
+    /// After every exit.
     Always,
 }
 

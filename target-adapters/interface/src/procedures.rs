@@ -9,17 +9,22 @@ use crate::{Node, ProcessEnv};
 /// The procedures that a target has.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ProcedureFacts<'a> {
+    /// The cluster can be restored from a backup.
     pub restores: bool,
     /// One command restores the running cluster. Otherwise each node is stopped, emptied and restored.
     pub restores_online: bool,
+    /// One survivor can be forced to be a new cluster.
     pub forces_new_cluster: bool,
+    /// The commands for these steps.
     pub commands: Option<&'a dyn ProcedureCommands>,
 }
 
+/// One step of an operator's procedure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ProcedureStep {
     /// At a running node.
     Backup,
+    /// Restores the backup.
     Restore,
     /// At the stopped survivor.
     Force,
@@ -27,9 +32,13 @@ pub enum ProcedureStep {
 
 /// Where a step is taken.
 pub struct StepPlace<'a> {
+    /// The target's program.
     pub program: &'a Path,
+    /// All nodes of the cluster.
     pub cluster: &'a [Node],
+    /// The node at which the step is taken.
     pub node: &'a Node,
+    /// That node's data directory.
     pub data: &'a Path,
     /// A folder that no fault touches.
     pub shared: &'a Path,
@@ -38,6 +47,7 @@ pub struct StepPlace<'a> {
 /// The words of a command, and where it runs.
 pub type StepCommand = (Vec<String>, ProcessEnv);
 
+/// Says how a target takes the steps of its procedures.
 pub trait ProcedureCommands: Debug + Sync + RefUnwindSafe {
     /// They run in turn. The error says what is missing.
     fn of_step(&self, step: ProcedureStep, place: &StepPlace<'_>) -> Result<Vec<StepCommand>, String>;

@@ -252,8 +252,9 @@ pub struct RunDefaults {
     pub value_size: Option<&'static str>,
     /// Faults that sets leave out, because the system does not promise to stay consistent under them.
     pub without_faults: &'static [String],
-    /// `--workload`, and `--model` for that workload: a name, or the absolute path of a script.
+    /// `--workload`: a name, or the absolute path of a script.
     pub workload: Option<&'static str>,
+    /// The model for that workload.
     pub model: Option<&'static str>,
     /// The model for its ordered map, if it promises less than the usual one checks.
     pub map_model: Option<&'static str>,

@@ -94,6 +94,7 @@ pub struct TargetFacts<'a> {
     pub ends_when_removed: bool,
     /// How nodes become members.
     pub members: MemberFacts,
+    /// The operator's procedures that it has.
     pub procedures: crate::ProcedureFacts<'a>,
     /// The faults that it supports, but that a set does not give it. Hunts draw them all the same.
     pub named_faults: &'a [&'a str],
@@ -195,11 +196,15 @@ pub enum SnapshotEvidence<'a> {
 /// The parts of `scheme://user@address/database`, but for the address.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Url {
+    /// The scheme, such as `postgres`.
     pub scheme: &'static str,
+    /// The user, if the URL has one.
     pub user: Option<&'static str>,
+    /// The database, if the URL has one.
     pub database: Option<&'static str>,
-    /// The variables in a node's environment that give it another user, and another database.
+    /// The variable in a node's environment that gives it another user.
     pub user_variable: Option<&'static str>,
+    /// The variable in a node's environment that gives it another database.
     pub database_variable: Option<&'static str>,
 }
 
@@ -216,6 +221,7 @@ impl Url {
 /// A variable of a definition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Variable {
+    /// The name between the braces of its placeholder.
     pub name: String,
     /// There is at least one, and the first is the default.
     pub values: Vec<String>,

@@ -25,7 +25,9 @@ pub struct Sent {
     pub opening: Arc<[u8]>,
     /// Its beginning.
     pub bytes: Vec<u8>,
+    /// Its whole length, in bytes.
     pub length: usize,
+    /// When it was sent.
     pub at: Time,
     /// When all of it had reached the receiver's socket.
     pub arrived: Option<Time>,

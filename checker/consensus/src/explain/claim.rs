@@ -1,5 +1,10 @@
 //! What can be said of a write that is followed through a trace.
 
+#![expect(
+    missing_docs,
+    reason = "these types are internal, and their members say all by their names"
+)]
+
 /// How a node came to lack an entry that it had stored or acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Removal {

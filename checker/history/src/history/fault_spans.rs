@@ -2,7 +2,8 @@
 
 use super::History;
 use crate::FaultEvent;
-use crate::fault_span::{FaultSpan, FaultSpans, Injection};
+use crate::Injection;
+use crate::fault_span::{FaultSpan, FaultSpans};
 
 impl History {
     /// The faults that were applied, in the order of their injections. Those that were skipped are left out.

@@ -29,9 +29,11 @@ const REPEATS: usize = 4;
 pub trait ExternalModel: Send + Sync {
     /// Whether the keys are independent objects.
     fn is_by_key(&self) -> bool;
+    /// Whether this function never changes the state.
     fn is_read_only(&self, f: &str) -> bool;
     /// All that the model is told of an operation. Those with the same text have the same effect.
     fn text(&self, operation: &Operation<'_>) -> String;
+    /// The states in which the object with this key may begin.
     fn initial(&self, key: Option<&Value>) -> Option<Vec<Value>>;
     /// The states after the operation with this text, or why there is none.
     fn step(&self, state: &Value, operation: &str) -> Option<Result<Vec<Value>, String>>;

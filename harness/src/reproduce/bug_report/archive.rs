@@ -9,16 +9,17 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use partita_nemesis::diagnostics::DATA_AT_CRASH;
 use partita_stored_run::RunFile;
+use partita_stored_run::secrets::Secrets;
 use tar::{Builder, EntryType, Header};
 
 use super::SMALL_PLAN;
-use super::programs::Programs;
+use super::placeholders::Placeholders;
 use crate::os::output::Output;
 use crate::os::safe_open::{Entry, entries, open_directory, open_in};
 use crate::os::tar_archive;
-use crate::run::directory::DIAGNOSTICS_FOLDER;
 use crate::run::finish::used_files;
 use crate::run::virtual_time::environment;
+use partita_stored_run::DIAGNOSTICS_FOLDER;
 
 /// A larger log or history is left out, in bytes.
 const FILE_MAX: u64 = 64 << 20;
@@ -31,23 +32,47 @@ const REPLACED: [&str; 5] = [
     environment::FILE,
 ];
 
-/// Writes these texts, the programs and the run below the folder `top`. Returns the files of the run that were too large.
-pub(super) fn write(
-    output: &Output,
-    top: &str,
-    texts: &[(String, String)],
-    programs: &Programs,
-    run: &Path,
-) -> anyhow::Result<Vec<String>> {
+/// What an archive has below its folder `top`.
+pub(super) struct Contents<'a> {
+    pub(super) top: &'a str,
+    /// By their names.
+    pub(super) texts: Vec<(String, String)>,
+    pub(super) programs: Vec<(&'a str, File)>,
+    /// The definition's folder.
+    pub(super) folder: Option<&'a str>,
+    pub(super) run: &'a Path,
+    pub(super) secrets: &'a Secrets,
+}
+
+/// A copy of one of the user's files, which is called `name` in the archive. A text gets placeholders, and anything else is masked.
+pub(super) fn without_secrets(
+    path: &Path,
+    name: &str,
+    secrets: &Secrets,
+    placeholders: &mut Placeholders<'_>,
+) -> io::Result<File> {
+    let mut copy = secrets.masked(File::open(path)?)?;
+    if let Ok(text) = std::fs::read_to_string(path) {
+        copy.set_len(0)?;
+        copy.write_all(placeholders.put_into(name, &text).as_bytes())?;
+    }
+    Ok(copy)
+}
+
+/// Returns the files of the run that were too large.
+pub(super) fn write(output: &Output, contents: Contents<'_>) -> anyhow::Result<Vec<String>> {
+    let Contents {
+        top, run, secrets, ..
+    } = contents;
     // A failure must not leave half an archive.
     let mut packed = tempfile::tempfile().context("can't create a temporary file")?;
     let write = || -> anyhow::Result<_> {
         let file = BufWriter::new(&packed);
         let mut archive = Builder::new(GzEncoder::new(file, Compression::default()));
-        for (name, text) in texts {
+        for (name, text) in &contents.texts {
             tar_archive::append_text(&mut archive, &format!("{top}/{name}"), text)?;
         }
-        if let Some((_, folder)) = &programs.folder {
+        if let Some(folder) = contents.folder {
             // Commands run there, even if it has no files.
             let mut header = Header::new_gnu();
             header.set_entry_type(EntryType::Directory);
@@ -55,12 +80,11 @@ pub(super) fn write(
             header.set_size(0);
             archive.append_data(&mut header, format!("{top}/{folder}"), io::empty())?;
         }
-        for (program, place) in programs.packed() {
-            let added = archive.append_path_with_name(program, format!("{top}/{place}"));
-            added.with_context(|| format!("`{}` can't be packed", program.display()))?;
+        for (place, program) in contents.programs {
+            tar_archive::add(program, &format!("{top}/{place}"), &mut archive)?;
         }
         let mut left_out = Vec::new();
-        append_run(&mut archive, &File::open(run)?, top, &mut left_out)?;
+        append_run(&mut archive, &File::open(run)?, top, secrets, &mut left_out)?;
         archive.into_inner()?.finish()?.flush()?;
         Ok(left_out)
     };
@@ -73,11 +97,12 @@ fn append_run(
     archive: &mut Builder<impl Write>,
     run: &File,
     top: &str,
+    secrets: &Secrets,
     left_out: &mut Vec<String>,
 ) -> io::Result<()> {
     let is_wanted = |name: &str| !REPLACED.contains(&name) && !name.starts_with(top);
-    append_files(archive, run, &format!("{top}/run"), &is_wanted, left_out)?;
-    let Some(nodes) = open_directory(run, "nodes") else {
+    append_files(archive, run, &format!("{top}/run"), &is_wanted, secrets, left_out)?;
+    let Some(nodes) = open_directory(run, partita_stored_run::NODES) else {
         return Ok(());
     };
     for (name, _) in entries(&nodes)? {
@@ -85,10 +110,10 @@ fn append_run(
             continue;
         };
         let there = format!("{top}/run/nodes/{}", name.to_string_lossy());
-        append_files(archive, &node, &there, &|_| true, left_out)?;
+        append_files(archive, &node, &there, &|_| true, secrets, left_out)?;
         for name in [DIAGNOSTICS_FOLDER, DATA_AT_CRASH] {
             if let Some(folder) = open_directory(&node, name) {
-                tar_archive::append(archive, &folder, &format!("{there}/{name}"))?;
+                tar_archive::append_masked(archive, &folder, &format!("{there}/{name}"), secrets)?;
             }
         }
     }
@@ -101,6 +126,7 @@ fn append_files(
     directory: &File,
     there: &str,
     is_wanted: &dyn Fn(&str) -> bool,
+    secrets: &Secrets,
     left_out: &mut Vec<String>,
 ) -> io::Result<()> {
     for (entry, kind) in entries(directory)? {
@@ -112,7 +138,7 @@ fn append_files(
         {
             match file.metadata()?.len() > FILE_MAX {
                 true => left_out.push(format!("{there}/{name}")),
-                false => tar_archive::add(file, &format!("{there}/{name}"), archive)?,
+                false => tar_archive::add(secrets.masked(file)?, &format!("{there}/{name}"), archive)?,
             }
         }
     }

@@ -11,6 +11,7 @@
 //! ```
 
 mod archive;
+mod placeholders;
 mod portable_plan;
 mod programs;
 mod repeat_script;
@@ -27,18 +28,19 @@ use partita_stored_run::secrets::{Secrets, load_hidden, mask};
 use partita_stored_run::{RunFile, Summary};
 use serde::Deserialize;
 
+use self::placeholders::Placeholders;
 use self::portable_plan::StoredPlan;
 use self::programs::Programs;
 use super::small_run::{self, SMALL_PLAN};
 use super::{exact_replay, on_ext4};
 use crate::os::output::{self, Kind, Output};
 use crate::os::{files, own_executable};
-use crate::run::directory::DIAGNOSTICS_FOLDER;
 use crate::run::finish::after_verdict::is_plain_pass;
 use crate::run::finish::used_files::{self, UsedFiles};
 use crate::run::virtual_time::environment::{self, Environment};
 use crate::text::units;
 use crate::verdict::failure::{Failure, usage};
+use partita_stored_run::DIAGNOSTICS_FOLDER;
 
 /// What `shrink` and `hunt` leave in the directory of a run.
 const REPEATS: &str = RunFile::Repeats.name();
@@ -159,18 +161,14 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
         caveats: smallest.caveats().into_iter().chain(programs.caveats()).collect(),
         private_paths,
     };
-    let secrets = Secrets::of(run);
+    let secrets = Secrets::within(directory);
     let page = String::from_iter(
         bug_report::page(run, &attached)
             .split_inclusive('\n')
             .map(|line| secrets.hide(line)),
     );
+    // The files that a repeat reads.
     let mut texts = vec![
-        ("report.md".to_owned(), page.clone()),
-        (
-            "repeat.sh".to_owned(),
-            repeat_script::text(&run.summary, &attached, has_moved),
-        ),
         (
             RunFile::Plan.name().to_owned(),
             smallest.portable(&programs, ".")?,
@@ -180,12 +178,7 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
             original.portable(&programs, "..")?,
         ),
     ];
-    texts.extend(
-        programs
-            .definition
-            .clone()
-            .map(|text| (RunFile::Definition.name().to_owned(), text)),
-    );
+    texts.extend((programs.definition.clone()).map(|text| (RunFile::Definition.name().to_owned(), text)));
     if has_moved {
         texts.push(("real-time-plan.toml".to_owned(), first.portable(&programs, ".")?));
     }
@@ -193,8 +186,33 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
         let text = recorded.portable().context("can't serialize the environment")?;
         texts.push((format!("run/{}", environment::FILE), text));
     }
+    let mut placeholders = Placeholders::of(&secrets);
+    for (name, text) in &mut texts {
+        *text = placeholders.put_into(name, text);
+    }
+    let mut files = Vec::new();
+    for (path, place) in programs.packed() {
+        let copy = archive::without_secrets(path, place, &secrets, &mut placeholders);
+        files.push((
+            place,
+            copy.with_context(|| format!("`{}` can't be packed", path.display()))?,
+        ));
+    }
+    let script = repeat_script::text(&run.summary, &attached, has_moved, &placeholders.asked);
+    texts.extend([
+        ("report.md".to_owned(), page.clone()),
+        ("repeat.sh".to_owned(), script),
+    ]);
 
-    let left_out = archive::write(&archive, &attached.archive, &texts, &programs, directory)?;
+    let contents = archive::Contents {
+        top: &attached.archive,
+        texts,
+        programs: files,
+        folder: programs.folder.as_ref().map(|it| it.1.as_str()),
+        run: directory,
+        secrets: &secrets,
+    };
+    let left_out = archive::write(&archive, contents)?;
     page_file.write(page)?;
 
     let mut warnings = warnings(run, &attached, used.is_some());
@@ -203,6 +221,12 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
             .iter()
             .map(|name| format!("`{name}` is too large for the archive")),
     );
+    warnings.extend(placeholders.asked.iter().map(|it| {
+        format!(
+            "the archive lacks the secret in `{}`, so repeat.sh asks the reader for one",
+            it.line
+        )
+    }));
     let bytes = fs::metadata(archive.path()).map_or(0, |archive| archive.len());
     if bytes > ATTACHMENT_MAX {
         warnings.push(format!(

@@ -7,6 +7,7 @@ use partita_history::printable;
 use partita_reports::bug_report::{self, Attachments, Supply};
 use partita_stored_run::Summary;
 
+use super::placeholders::Asked;
 use crate::os::own_executable::{self, quoted};
 
 const HEAD: &str = r#"#!/bin/sh
@@ -29,6 +30,26 @@ need() {
 }
 
 is_complete=yes
+"#;
+
+const FILL: &str = r#"
+# A variable, the line that needs it, and the files in which it replaces a placeholder.
+fill() {
+    variable=$1 line=$2
+    shift 2
+    for file; do
+        grep -qF "@$variable@" "./$file" || continue
+        if [ -z "$(printenv "$variable")" ]; then
+            lacks "the secret in \`$line\`. Set $variable. If only this cluster uses it, any value of its form will do"
+            return
+        fi
+        text=$(awk -v name="$variable" '{
+            for (done = ""; at = index($0, "@" name "@"); $0 = substr($0, at + length(name) + 2))
+                done = done substr($0, 1, at - 1) ENVIRON[name]
+            print done $0
+        }' <"$file") && chmod go-rwx "./$file" && printf '%s\n' "$text" >"$file"
+    done
+}
 "#;
 
 const CHECK: &str = r#"[ -n "$is_complete" ] || exit 254
@@ -56,7 +77,7 @@ done
 "#;
 
 /// `has_moved` says that the violation was found in real time, and shrunk in virtual time.
-pub(super) fn text(summary: &Summary, attached: &Attachments, has_moved: bool) -> String {
+pub(super) fn text(summary: &Summary, attached: &Attachments, has_moved: bool, asked: &[Asked]) -> String {
     let word = |text: &str| quoted(&printable(text));
     // A program with added targets must be that program again.
     let program = own_executable::name().rsplit('/').next().unwrap_or_default();
@@ -98,6 +119,16 @@ pub(super) fn text(summary: &Summary, attached: &Attachments, has_moved: bool) -
                 )
             }
         };
+    }
+    script.extend(asked.first().map(|_| FILL));
+    for Asked {
+        variable,
+        files,
+        line,
+    } in asked
+    {
+        let files = Vec::from_iter(files.iter().map(|it| quoted(it))).join(" ");
+        let _ = writeln!(script, "fill {variable} {} {files}", word(line));
     }
     for caveat in &attached.caveats {
         let _ = writeln!(script, "printf 'note: %s\\n' {}", word(caveat));
@@ -144,7 +175,7 @@ mod tests {
         fs::create_dir(home.path().join("bug")).unwrap();
         fs::write(
             home.path().join("bug/repeat.sh"),
-            text(&summary, &attached, false),
+            text(&summary, &attached, false, &[]),
         )
         .unwrap();
         let repeat = || {

@@ -113,7 +113,7 @@ fn find_test_case(run: &Path) -> Option<PathBuf> {
     let small = test_case(run.join(SMALL_PLAN))?;
     let is_kept = |folder: &PathBuf| {
         test_case(RunFile::Plan.of(folder)).as_ref() == Some(&small)
-            && partita_stored_run::verdict(folder).is_ok_and(|it| it.facts.contains_key(SHRUNK_STEPS))
+            && partita_stored_run::upgrade::is_kept_test_case(folder)
     };
     let folders = fs::read_dir(run).ok()?.flatten().map(|it| it.path());
     // A link could lead a bug report to pack files from outside the run.
@@ -129,6 +129,7 @@ fn copy_run(run: &Path, to: &Path) -> io::Result<()> {
         [FOLDER, SMALL_PLAN, RunFile::Repeats.name()].contains(&name.as_str()) || name.starts_with("case-")
     };
     fs::create_dir(to)?;
+    partita_stored_run::close_directory(to)?;
     entries
         .iter()
         .filter(|it| !is_result(it))

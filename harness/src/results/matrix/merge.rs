@@ -1,15 +1,12 @@
 //! Makes one matrix run of shards.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{self, File};
-use std::io;
-use std::os::unix::fs::FileExt as _;
+use std::fs;
 use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
 use partita_checker::Verdict;
-use rustix::fs::{SeekFrom, seek};
-use rustix::io::Errno;
+use partita_stored_run::close_directory;
 
 use super::{MatrixDir, MatrixRun};
 use crate::os::files;
@@ -189,57 +186,20 @@ fn with_runs(mut done: TestResult, shard: &Path, runs: &Path) -> anyhow::Result<
             name,
             from.filter(|from| from.symlink_metadata().is_ok_and(|it| it.is_dir())),
         ) {
-            let copied = files::create_unique(runs, &name).and_then(|to| copy(&from, &to).map(|()| to));
-            let to = copied.with_context(|| format!("`{}` can't be copied", from.display()))?;
+            let made = files::create_unique(runs, &name).and_then(|to| close_directory(&to).map(|()| to));
+            let to = made.with_context(|| format!("`{}` can't be copied", from.display()))?;
+            partita_stored_run::copy(&from, &to)?;
             attempt.run = to.file_name().map(|name| Path::new("runs").join(name));
         }
     }
     Ok(done)
 }
 
-/// Copies the files below a directory, without links.
-fn copy(from: &Path, to: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        let (kind, from, to) = (entry.file_type()?, entry.path(), to.join(entry.file_name()));
-        if kind.is_dir() {
-            fs::create_dir(&to)?;
-            copy(&from, &to)?;
-        } else if kind.is_file() {
-            copy_sparse(&from, &to)?;
-        }
-    }
-    Ok(())
-}
-
-/// Copies a file with its holes: logs are preallocated. Zeros become holes too, since a CI system's artifacts have lost theirs.
-fn copy_sparse(from: &Path, to: &Path) -> io::Result<()> {
-    const PIECE: usize = 16 << 10;
-    let (from, to) = (File::open(from)?, File::create_new(to)?);
-    let (zeros, mut piece, mut at) = ([0; PIECE], [0; PIECE], 0);
-    loop {
-        at = match seek(&from, SeekFrom::Data(at)) {
-            Err(Errno::NXIO) => break,
-            // Not every file system can tell.
-            data => data.unwrap_or(at),
-        };
-        match from.read_at(&mut piece, at)? {
-            0 => break,
-            length => {
-                if piece[..length] != zeros[..length] {
-                    to.write_all_at(&piece[..length], at)?;
-                }
-                at += length as u64;
-            }
-        }
-    }
-    let metadata = from.metadata()?;
-    to.set_len(metadata.len())?;
-    to.set_permissions(metadata.permissions())
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs::File;
+    use std::os::unix::fs::FileExt as _;
+
     use super::*;
     use crate::results::matrix::summary::MatrixSummary;
     use crate::results::matrix::tests::matrix;
@@ -370,7 +330,13 @@ mod tests {
             .join("a");
         assert!(files::size(&run).unwrap() < 1 << 20);
         let mut download = Vec::new();
-        crate::os::tar_archive::write(&File::open(&run).unwrap(), "a", &mut download).unwrap();
+        crate::os::tar_archive::write(
+            &File::open(&run).unwrap(),
+            "a",
+            &Default::default(),
+            &mut download,
+        )
+        .unwrap();
         assert!(download.len() < 1 << 20);
         for name in ["sparse", "filled"] {
             assert!(fs::read(run.join(name)).unwrap() == bytes, "{name}");

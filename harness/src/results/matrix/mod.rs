@@ -109,7 +109,7 @@ impl MatrixDir {
         }
         let text = serde_json::to_string_pretty(&matrix)?;
         let unfinished = directory.join(".night.json");
-        let mut file = File::create_new(&unfinished).with_context(cannot)?;
+        let mut file = partita_stored_run::create_private(&unfinished).with_context(cannot)?;
         file.write_all(text.as_bytes())
             .and_then(|()| file.sync_all())
             .and_then(|()| file.lock())

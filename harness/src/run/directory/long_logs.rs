@@ -69,7 +69,7 @@ fn first_violation(run: &Path, summary: &Summary) -> anyhow::Result<Option<u64>>
 /// Keeps a part from the first whole line after each of these rising offsets. Returns where each began, and where it begins now.
 fn keep_parts(path: &Path, starts: impl Iterator<Item = u64>) -> io::Result<Vec<(u64, u64)>> {
     let (mut log, temporary) = (BufReader::new(File::open(path)?), path.with_extension("tmp"));
-    let (mut short, mut parts) = (File::create(&temporary)?, Vec::new());
+    let (mut short, mut parts) = (partita_stored_run::create_private(&temporary)?, Vec::new());
     for start in starts {
         let copied = log.stream_position()?;
         if start > copied {

@@ -20,9 +20,6 @@ use crate::plan::{Plan, RunRequest};
 use crate::script::{self, modules::with_modules};
 use crate::text::units::stamp;
 
-/// In a node's directory: what was collected before it was stopped.
-pub(crate) const DIAGNOSTICS_FOLDER: &str = "diagnostics";
-
 /// Where a run directory is to be created.
 #[derive(Clone, Copy)]
 pub(crate) struct Location<'a> {
@@ -51,15 +48,16 @@ pub(crate) fn create(
     fs::create_dir_all(runs).with_context(cannot)?;
     let runs = runs.canonicalize().with_context(cannot)?;
     let directory = create_unique(&runs, location.name.unwrap_or(&usual)).with_context(cannot)?;
+    partita_stored_run::close_directory(&directory).with_context(cannot)?;
     for node in &plan.nodes {
         fs::create_dir_all(node_directory(&directory, node).join("data")).with_context(cannot)?;
     }
     if let Some(definition) = plan.target.facts().definition {
-        fs::write(RunFile::Definition.of(&directory), definition).with_context(cannot)?;
+        RunFile::Definition.write(&directory, definition)?;
     }
     copy_scripts(plan, &directory).context("the script can't be copied into the run")?;
     let text = plan_text(plan, plan.to_request())?;
-    let mut file = File::create_new(RunFile::Plan.of(&directory)).with_context(cannot)?;
+    let mut file = RunFile::Plan.create(&directory).with_context(cannot)?;
     file.write_all(text.as_bytes())
         .and_then(|()| file.lock())
         .with_context(cannot)?;
@@ -125,7 +123,7 @@ pub(super) fn replace_plan(run: &Path, plan: &Plan, carried_out: RunRequest) -> 
     let (new, path) = (run.join(".plan.toml"), RunFile::Plan.of(run));
     let text = plan_text(plan, carried_out)?;
     let replace = || {
-        let mut file = File::create(&new)?;
+        let mut file = partita_stored_run::create_private(&new)?;
         file.write_all(text.as_bytes())?;
         file.lock()?;
         // Like the first, it stays locked while the controller lives.

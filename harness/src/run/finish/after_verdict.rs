@@ -9,7 +9,6 @@ use anyhow::Context;
 use partita_checker::Verdict;
 use partita_history::History;
 use partita_reports::Report;
-use partita_stored_run::secrets::Secrets;
 use partita_stored_run::{Run, RunFile, Summary};
 
 use super::{message_diagram, used_files};
@@ -64,14 +63,6 @@ pub(crate) fn write(
             tidy_up(&run.directory, keep_data || !is_plain_pass(&run.summary))
         });
         if !is_plain_pass(&run.summary) {
-            // A repeat in virtual time is compared with these logs.
-            if !context.plan.virtual_time {
-                warn(
-                    Secrets::given(&run.directory)
-                        .blank_in_logs(run)
-                        .context("can't hide secrets in the logs"),
-                );
-            }
             warn(used_files::record(context).context("can't record the checksums of the programs"));
         }
         warn(

@@ -14,12 +14,20 @@ use super::after_verdict;
 use super::judging::Judging;
 use crate::run::cluster::setup::RunContext;
 use crate::run::directory;
-use crate::run::phases::Ran;
-use crate::run::virtual_time::departures;
+use crate::run::virtual_time::departures::{self, Departures};
 use crate::verdict;
 
 /// The progress message while only the report is missing.
 pub(crate) const STILL_TO_COME: &str = "still to come: the report";
+
+/// What has come of a run whose nodes are stopped.
+pub(crate) struct Ran {
+    /// The verdict, whose violations are not explained yet. After an error it may only say which run this is.
+    pub(crate) summary: Summary,
+    /// `None` if the run was interrupted before clients began. An error says that the harness failed or the target did not start.
+    pub(crate) judging: anyhow::Result<Option<Judging>>,
+    pub(crate) departures: Departures,
+}
 
 /// Whoever shows the results of a run, as they become known.
 pub(crate) trait Audience {
@@ -58,6 +66,7 @@ impl Conclusion<'_> {
         if let Some(text) = departures.describe().filter(|_| ran.judging.is_ok()) {
             run.facts.note(departures::FACT, text);
         }
+        self.warn(partita_stored_run::close_logs(&run.directory).context("can't hide secrets in the logs"));
         let judging = ran.judging.map_err(|error| departures.add_to(error));
         let (summary, judged) = match judging.and_then(|it| it.map(|it| self.settle(it)).transpose()) {
             Ok(Some((summary, history, findings))) => (summary, Some((history, findings))),

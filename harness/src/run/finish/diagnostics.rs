@@ -20,8 +20,8 @@ use super::crash_choice::Choice;
 use crate::os::files;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup;
-use crate::run::directory::DIAGNOSTICS_FOLDER;
 use crate::run::observe::facts::Facts;
+use partita_stored_run::DIAGNOSTICS_FOLDER;
 
 /// Each step has a limit of its own. This one is for a kernel or a host that does not answer.
 pub(crate) const LIMIT: Duration = Duration::from_secs(20);

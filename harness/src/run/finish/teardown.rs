@@ -176,7 +176,8 @@ fn exits(
     };
     let were_cancelled = run.progress.is_interrupted() && first.as_ref().is_some_and(is_polite);
     if !were_cancelled
-        && let Some(why) = node_diagnostics::refused_exit(cluster, counts).or_else(|| machine_failed(cluster))
+        && let Some(why) =
+            crate::run::observe::exits::refused_exit(cluster, counts).or_else(|| machine_failed(cluster))
     {
         bail!("{why}");
     }

@@ -9,7 +9,6 @@ use partita_stored_run::evidence::{Crash, Evidence, UnpromisedKill};
 use partita_stored_run::secrets::Secrets;
 
 use super::crash::{self, is_ending, is_sudden};
-use super::node_diagnostics::refused_exit;
 use super::seen::TimeZero;
 
 /// With less free disk space than this, in bytes, nodes can't be expected to work.
@@ -114,5 +113,17 @@ pub(crate) fn machine_failed(cluster: &Cluster) -> Option<String> {
             first.node,
             free / 1_000_000
         )
+    })
+}
+
+/// The first exit at a call that Partita had refused, among those of a node and a pid that `counts`.
+pub(crate) fn refused_exit(cluster: &Cluster, counts: impl Fn(&str, i32) -> bool) -> Option<String> {
+    (0..cluster.len()).find_map(|node| {
+        let (name, exits) = (cluster.name(node), cluster.exits_at_refused_calls(node));
+        let (_, call) = exits.into_iter().find(|(pid, _)| counts(name, *pid))?;
+        Some(format!(
+            "{name} ended at {call}, which Partita's disks or its virtual time do not support. If it can't do without, run it \
+             in real time and without disk faults. See nodes/{name}/node.log."
+        ))
     })
 }

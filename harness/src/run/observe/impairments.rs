@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use partita_generator::possible_fault::FaultRole;
-use partita_history::fault_span::Injection;
+use partita_history::Injection;
 use partita_history::{FaultEvent, FaultOutcome, History};
 use partita_nemesis::fault::{self, Capability};
 use partita_stored_run::evidence::Impairment;

@@ -18,7 +18,7 @@ impl LogArrivals {
         // Virtual time records them itself, and for Maelstrom's nodes the file is the sign of that.
         let nodes = (0..cluster.len()).filter(|_| !plan.virtual_time && !plan.target.facts().relays_messages);
         let logs = nodes
-            .map(|it| cluster.folder(it).join("node.log"))
+            .map(|it| cluster.folder(it).join(partita_stored_run::NODE_LOG))
             .filter(|it| it.exists());
         LogArrivals(
             logs.filter_map(|log| {

@@ -8,7 +8,7 @@ use partita_nemesis::{Cluster, UnexpectedExit};
 use partita_stored_run::secrets::Secrets;
 use partita_targets::{ClusterTarget, Remark, Target};
 
-use super::exits::EarlyRecord;
+use super::exits::{EarlyRecord, refused_exit};
 use crate::judge::remarks::breach;
 use crate::run::progress::Progress;
 use crate::text::log_templates::readable;
@@ -94,18 +94,6 @@ pub(crate) fn refusals(cluster: &Cluster) -> Option<String> {
              the disk faults.",
             calls.join(", ")
         )
-    })
-}
-
-/// The first exit at a call that Partita had refused, among those of a node and a pid that `counts`.
-pub(crate) fn refused_exit(cluster: &Cluster, counts: impl Fn(&str, i32) -> bool) -> Option<String> {
-    (0..cluster.len()).find_map(|node| {
-        let (name, exits) = (cluster.name(node), cluster.exits_at_refused_calls(node));
-        let (_, call) = exits.into_iter().find(|(pid, _)| counts(name, *pid))?;
-        Some(format!(
-            "{name} ended at {call}, which Partita's disks or its virtual time do not support. If it can't do without, run it \
-             in real time and without disk faults. See nodes/{name}/node.log."
-        ))
     })
 }
 

@@ -228,6 +228,7 @@ mod tests {
         for (name, verdict) in runs {
             let run = dir.runs().join(name);
             fs::create_dir(&run).unwrap();
+            partita_stored_run::RunFile::Plan.write(&run, "").unwrap();
             fs::write(
                 partita_stored_run::RunFile::Verdict.of(&run),
                 format!(r#"{{"verdict": "{verdict}"}}"#),

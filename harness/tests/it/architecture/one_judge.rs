@@ -68,10 +68,11 @@ fn no_fact_or_reason_decides_anything() {
         "cli/run/output",
         "cli/simulate/maelstrom",
         "judge/remarks",
-        "serve/side_by_side",
         "reproduce/bug_report/mod",
+        "results/shards",
         "search/hunt/warnings",
         "search/node_search",
+        "serve/side_by_side",
         "verdict/doubt",
     ];
     assert_eq!(harness_files_with(reads), allowed, "store it as evidence");

@@ -3,8 +3,8 @@
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
+use super::log_reader::LogReader;
 use crate::node_record::{Event, NodeRecord};
-use crate::timeline::LogReader;
 use crate::{Run, log_times};
 
 /// Reads each log that the run itself has not read into its record.
