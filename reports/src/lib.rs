@@ -1,17 +1,9 @@
-//! Turns a run directory into reports: one offline HTML file, text, Markdown, JUnit XML and SVG.
+//! Turns a [stored run](partita_stored_run) into reports: one offline HTML file, text, Markdown, JUnit XML and SVG.
 //!
 //! From the bottom up:
 //!
-//! - Files. [`run`]: the files of a run directory. [`compression`]: its JSONL files, plain or gzipped. [`load()`] reads a
-//!   directory, complete or not, into a [`Run`]; `old_run_formats` and `summary_from_history` fill in what old and killed runs lack.
-//!   [`write()`] puts the reports into it. A [`Report`] adds the findings of the run's checks, and its `clues`.
-//!   `node_record`: `nodes.jsonl`, which the harness writes and its checks read too. `groups`: its part for each Raft group,
-//!   of which a report has the `shown_group`.
-//!   `violations`: which of them came first.
-//! - Analysis. `timeline`: who led when, by the `node_record`. `leadership`: when nobody did.
-//!   [`availability()`], `missing_failover`: how much a run shows.
-//!   `missed_operation` and `crash_between`: which write a read missed, and which crash came between them.
-//!   `fault_names`: which faults are crashes and pauses.
+//! - A [`Report`] is a loaded run with the findings of its checks. [`write_loaded`] puts the reports into the run's directory.
+//! - Analysis. `leadership`: when nobody led. [`availability()`], `missing_failover`: how much a run shows.
 //!   `anomaly_context`: the state of the nodes during an anomaly. `item_table`: the items of a set or queue.
 //!   `cause`: which faults are shown to matter, and what they hit.
 //! - Text. `display`, `anomaly_op_labels`, `transaction_labels`, `headline`: wording that all formats share. [`markup`]: all escaping,

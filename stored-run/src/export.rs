@@ -10,6 +10,8 @@ use std::path::Path;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use partita_history::format::decompressed;
+use rustix::fs::seek;
+use rustix::io::Errno;
 
 use crate::secrets::Secrets;
 use crate::write::OWNER_ONLY;
@@ -77,8 +79,18 @@ impl Secrets {
             io::copy(&mut content, &mut packed)?;
             packed.finish()?;
         } else {
-            from.rewind()?;
-            self.copy_bytes(from, to)?;
+            // No secret reaches into a hole.
+            let mut end = 0;
+            loop {
+                let start = match seek(&from, rustix::fs::SeekFrom::Data(end)) {
+                    Err(Errno::NXIO) => break,
+                    start => start?,
+                };
+                end = seek(&from, rustix::fs::SeekFrom::Hole(start))?;
+                from.seek(SeekFrom::Start(start))?;
+                self.copy_bytes((&from).take(end - start), to, start)?;
+            }
+            to.set_len(end.max(about.len()))?;
         }
         to.set_permissions(Permissions::from_mode(0o644 | about.permissions().mode() & 0o111))?;
         to.set_modified(about.modified()?)
@@ -97,15 +109,17 @@ impl Secrets {
         let has_any = self.copy_bytes(
             UpToDamage(decompressed(BufReader::new(file.try_clone()?))?),
             &content,
+            0,
         )?;
-        content.seek(SeekFrom::Start(0))?;
+        content.rewind()?;
         Ok(has_any.then_some(content))
     }
 
-    /// Returns whether there was a secret.
-    fn copy_bytes(&self, from: impl Read, to: &File) -> io::Result<bool> {
-        let (mut has_any, mut length) = (false, 0);
+    /// Writes them from `start` on. Returns whether there was a secret.
+    fn copy_bytes(&self, from: impl Read, to: &File, start: u64) -> io::Result<bool> {
+        let (mut has_any, mut length) = (false, start);
         self.each_piece(from, |at, piece, is_masked| {
+            let at = start + at;
             (has_any, length) = (has_any || is_masked, at + piece.len() as u64);
             let parts = (at..).step_by(HOLE).zip(piece.chunks(HOLE));
             let mut written = parts.filter(|it| it.1 != &[0; HOLE][..it.1.len()]);
@@ -243,9 +257,9 @@ mod tests {
         let (run, secret) = (run_in(home.path()), b"Made\\Up1Token");
         let (secrets, path) = (Secrets::within(&run), run.join("nodes/n1/data/wal"));
         for at in (PIECE + secrets.reach() - 14..).take(16) {
-            let file = File::create(&path).unwrap();
-            file.write_all_at(secret, at as u64).unwrap();
-            file.set_len(3 * PIECE as u64).unwrap();
+            let mut bytes = vec![0; 3 * PIECE];
+            bytes[at..at + secret.len()].copy_from_slice(secret);
+            fs::write(&path, bytes).unwrap();
             let (mut copy, mut found) = (secrets.masked(File::open(&path).unwrap()).unwrap(), Vec::new());
             copy.read_to_end(&mut found).unwrap();
             let mut expected = vec![0; 3 * PIECE];

@@ -1,4 +1,12 @@
-//! The directory of a run. This crate is internal to Partita.
+//! The directory of a run: what it holds, and how it is opened, written, exported and removed. This crate is internal to Partita.
+//!
+//! - Files. [`RunFile`] names and writes them, and [`compression`] packs them. [`seal`] lists them with their lengths.
+//! - Opening. [`open()`] verifies a directory against that list, and the [`upgrade`] turns an old or killed run into today's form. [`load`]
+//!   also reads the large files, into a [`Run`].
+//! - What was seen: the [`evidence`], the [`node_record`], [`resources`], [`traffic`], and each [`hit`] of a fault.
+//! - What was judged: the [`Summary`], which is `verdict.json`, with its [`Details`].
+//! - What both the judge and the reports derive from a run: [`measures`], the [`timeline`], [`groups`] and [`history_queries`].
+//! - Leaving. [`export()`] copies a run without its [`secrets`], and [`remove()`] deletes only what Partita has made.
 
 #![expect(
     missing_docs,

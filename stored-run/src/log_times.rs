@@ -145,7 +145,7 @@ pub fn arrivals(run: &Run, log: &NodeLog) -> Option<Vec<i64>> {
     )
     .ok()?;
     // The loaded lines have other lengths, since they are UTF-8 and without secrets.
-    let (mut end, bytes) = log_end(std::fs::File::open(folder.join("node.log")).ok()?).ok()?;
+    let (mut end, bytes) = log_end(std::fs::File::open(folder.join(crate::NODE_LOG)).ok()?).ok()?;
     let ends = Vec::from_iter(bytes.split_inclusive(|&it| it == b'\n').map(|line| {
         end += line.len() as u64;
         end

@@ -309,8 +309,8 @@ impl InputOptions {
             None => (partita_stored_run::open(directory).ok())
                 .filter(|it| looks_like_run(directory) || it.evidence.extent == Extent::Results),
         };
-        options.cut_short =
-            (run.iter()).any(|it| it.verdict.is_none() && it.evidence.extent == Extent::Unfinished);
+        options.cut_short = is_whole
+            && (run.iter()).any(|it| it.verdict.is_none() && it.evidence.extent == Extent::Unfinished);
         if options.cut_short {
             say(&format!(
                 "{}: the run did not end; checking what was recorded",

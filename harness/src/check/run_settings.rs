@@ -143,7 +143,7 @@ mod tests {
         );
         let verdict = r#"{"checks":[{"checker":"processes","verdict":"valid","reason":""},
             {"checker":"isolation","verdict":"valid","reason":"","model":"rw-register",
-             "isolation":{"consistency":"serializable","levels":[]}}]}"#;
+             "isolation":{"consistency":"serializable","strongest":[],"weakest_broken":[],"levels":[],"transactions":0}}]}"#;
         let simulated = (Some("rw-register"), Some(Level::Serializable), None);
         assert_eq!(beside("", verdict), simulated, "a simulated run has no plan");
         assert_eq!(

@@ -368,8 +368,10 @@ mod tests {
         let mut build = Command::new("sh");
         build.args(["-c", r#"echo "{\"verdict\": \"valid\", \"run_dir\": \"$4\"}""#]);
         let error = run_program(build, &["run".into()], OVERHEAD, runs.path()).unwrap_err();
-        let file = partita_stored_run::RunFile::Verdict.of(runs.path());
-        assert!(format!("{error:#}").contains(file.to_str().unwrap()), "{error:#}");
+        assert!(
+            format!("{error:#}").contains("is not a run directory"),
+            "{error:#}"
+        );
     }
 
     #[test]

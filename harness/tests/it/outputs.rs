@@ -5,8 +5,10 @@ use std::fs;
 use crate::folder::Folder;
 use crate::support::{partita, printed};
 
-const WRITE: &str = r#"{"process":0,"type":"invoke","f":"write","value":1}
+const VALID: &str = r#"{"process":0,"type":"invoke","f":"write","value":1}
 {"process":0,"type":"ok","f":"write","value":1}
+{"process":0,"type":"invoke","f":"read","value":null}
+{"process":0,"type":"ok","f":"read","value":1}
 "#;
 const READ_OF_NOTHING_WRITTEN: &str = r#"{"process":1,"type":"invoke","f":"read","value":null}
 {"process":1,"type":"ok","f":"read","value":7}
@@ -17,8 +19,8 @@ struct Home(Folder);
 impl Home {
     fn new() -> Home {
         let home = Home(Folder::new());
-        home.write("valid.jsonl", WRITE);
-        home.write("invalid.jsonl", &format!("{WRITE}{READ_OF_NOTHING_WRITTEN}"));
+        home.write("valid.jsonl", VALID);
+        home.write("invalid.jsonl", &format!("{VALID}{READ_OF_NOTHING_WRITTEN}"));
         home
     }
 
@@ -85,7 +87,7 @@ fn no_history_is_replaced() {
         "shrink invalid.jsonl --out valid.jsonl",
     ] {
         home.expect(line, 254, "is not replaced");
-        assert_eq!(home.read("valid.jsonl"), WRITE, "{line}");
+        assert_eq!(home.read("valid.jsonl"), VALID, "{line}");
     }
 }
 

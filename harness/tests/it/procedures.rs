@@ -186,7 +186,7 @@ fn the_restore_of_an_attached_cluster_needs_a_confirmation_and_a_signal_skips_it
         );
         assert_eq!(output.status.code() == Some(254), is_refused, "{line}: {told}");
     };
-    let matrix = "[[runs]]\ntargets = ['kv.toml']\nworkloads = ['list']\nfaults = ['restore']\nseeds = 1\noptions = '--time-limit 8s'";
+    let matrix = "[[runs]]\ntargets = ['kv.toml']\nworkloads = ['list-append']\nfaults = ['restore']\nseeds = 1\noptions = '--time-limit 8s'";
     fs::write(home.path().join("m.toml"), matrix).unwrap();
     fs::remove_file(home.path().join("backup")).unwrap();
     for line in [

@@ -16,7 +16,7 @@ const START: &str = r#"echo "starting with $1 and $DEPLOY_TOKEN"
 const DEFINITION: &str = r#"
 variables.token = "MadeUp7given"
 node.command = "sh start.sh {token} {host} {port} server.py"
-register.read = { get = "/{key}" }
+register.read = { get = "/{key}", null = 404 }
 register.write = { put = "/{key}", body = "{value}" }
 "#;
 const SERVER: &str = r#"

@@ -93,7 +93,7 @@ fn every_kind_of_report_can_be_used_by_everybody() {
                 "traced" => crate::replicated_log::add_trace(&directory),
                 "crash" => {
                     crate::add_violation(&directory, "processes", "crash in flush", "n2 ended by itself", time);
-                    let crash = json!({"node": "n2", "time": time, "last_words": "no log", "stack": "0: flush\n1: main"});
+                    let crash = json!({"node": "n2", "time": time, "last_words": "no log", "message": "", "functions": [], "stack": "0: flush\n1: main"});
                     fs::write(directory.join("circumstances.json"), json!({"crashes": [crash]}).to_string()).unwrap();
                 }
                 "outage" => crate::add_violation(&directory, "max-outage", "outage", "for 4 s no write succeeded", time),

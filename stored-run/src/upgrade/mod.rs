@@ -188,7 +188,8 @@ impl Evidence {
 fn checks_of_nodes(verdict: &Summary) -> Vec<Analysis> {
     let checks = verdict.checks.iter();
     checks
-        .filter(|it| !CheckKind::of(it).is_of_history())
+        // The harness does not know the names of a simulator's checks, but those have no model.
+        .filter(|it| !CheckKind::of(it).is_of_history() || it.model.is_empty() && it.keys.is_empty())
         .cloned()
         .collect()
 }

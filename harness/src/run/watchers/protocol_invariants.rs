@@ -53,8 +53,7 @@ impl InvariantChecker {
         }
         let protocol = plan.target.name().parse()?;
         let file = directory.join(FILE);
-        let steps = partita_stored_run::create_private(&file)
-            .with_context(|| format!("can't create {}", file.display()))?;
+        let steps = File::create_new(&file).with_context(|| format!("can't create {}", file.display()))?;
         let (running, ended) = mpsc::channel();
         let (alarm, is_broken) = watch::channel(false);
         let work = move || {
