@@ -45,7 +45,7 @@ fn render(run: &Report<'_>) -> String {
         Outcome::of(verdict, kind, message, format!("{details}{gap}Report: {report}"))
     };
     let headline = Headline::of(run).whole();
-    for check in &summary.checks {
+    for check in summary.promises().into_iter().filter_map(|it| it.analysis) {
         let message = match check.reason == summary.reason {
             true => headline.clone(),
             false => run.sentence(&check.reason),

@@ -9,13 +9,13 @@ use crate::display;
 use crate::leadership::{End, Gap, leadership};
 
 /// A note to show beside the verdict, if faults took the leader away and no other node ever led. Returns `None` for a run
-/// that found a violation or failed, which has more urgent news.
+/// that has not passed, which has more urgent news.
 pub fn no_failover(run: &Run) -> Option<String> {
     failover_note(run, &Timeline::of_run(run))
 }
 
 pub(crate) fn failover_note(run: &Run, timeline: &Timeline) -> Option<String> {
-    if matches!(run.verdict(), Verdict::Invalid | Verdict::HarnessFailure) || run.summary.nodes.len() < 2 {
+    if run.verdict() != Verdict::Valid || run.summary.nodes.len() < 2 {
         return None;
     }
     // Other groups may have failed over.

@@ -76,6 +76,8 @@ pub enum CheckKind {
     Processes,
     /// The cluster recovered after all faults were healed.
     Recovery,
+    /// The final reads have all acknowledged writes, although the level lets reads lag.
+    Durability,
     /// The work in flight got done without help.
     Settle,
     /// Nodes at the same log position have the same state.
@@ -100,7 +102,8 @@ pub enum CheckKind {
     Disks,
     /// The run did all that was planned.
     Exercised,
-    /// The faults, the rate, the functions, the snapshots and the breakpoints that were asked for, and the Raft groups.
+    /// The faults, the rate, the functions, the snapshots and the breakpoints that were asked for, the Raft groups,
+    /// and the other types of objects.
     /// These have only gaps, and no verdict.
     Faults,
     Rate,
@@ -108,10 +111,11 @@ pub enum CheckKind {
     Snapshots,
     Breakpoints,
     Groups,
+    Objects,
 }
 
 impl CheckKind {
-    pub const ALL: [Self; 30] = [
+    pub const ALL: [Self; 32] = [
         Self::Linearizability,
         Self::Answers,
         Self::Values,
@@ -121,6 +125,7 @@ impl CheckKind {
         Self::Logs,
         Self::Processes,
         Self::Recovery,
+        Self::Durability,
         Self::Settle,
         Self::Replicas,
         Self::RestoredState,
@@ -142,6 +147,7 @@ impl CheckKind {
         Self::Snapshots,
         Self::Breakpoints,
         Self::Groups,
+        Self::Objects,
     ];
 
     pub fn name(self) -> &'static str {
@@ -156,6 +162,7 @@ impl CheckKind {
             Self::Logs => "logs",
             Self::Processes => "processes",
             Self::Recovery => "recovery",
+            Self::Durability => "durability",
             Self::Settle => "settle",
             Self::Replicas => "replicas",
             Self::RestoredState => "restored-state",
@@ -177,6 +184,7 @@ impl CheckKind {
             Self::Snapshots => "snapshots",
             Self::Breakpoints => "breakpoints",
             Self::Groups => "groups",
+            Self::Objects => "objects",
         }
     }
 
@@ -197,6 +205,7 @@ impl CheckKind {
     /// The name of the violation that this check finds in the cluster, whatever values clients saw.
     pub fn node_violation(self) -> Option<&'static str> {
         match self {
+            Self::Durability => Some("acknowledged write is gone"),
             Self::Replicas => Some("replicas disagree"),
             Self::Members => Some("member lists disagree"),
             Self::Leaders => Some("two leaders in one term"),
@@ -238,10 +247,10 @@ mod tests {
     fn the_stored_names_stay_and_are_read_back() {
         let ends = ["time limit", "interrupted", "violation", "all was done"];
         assert_eq!(ends.map(|name| EndReason::from(name.to_owned())), EndReason::ALL);
-        let checks = "linearizability answers values invariants consensus assertions logs processes recovery settle replicas restored-state \
+        let checks = "linearizability answers values invariants consensus assertions logs processes recovery durability settle replicas restored-state \
                       members leaders max-outage replica-progress stable-leader availability \
                       max-msgs-per-op max-median-latency max-stable-latency crash-states disks exercised faults rate functions snapshots \
-                      breakpoints groups";
+                      breakpoints groups objects";
         let checks: Vec<CheckKind> = checks.split(' ').map(|name| name.to_owned().into()).collect();
         assert_eq!(checks, CheckKind::ALL);
         let (ended, check): (EndReason, CheckKind) = serde_json::from_str(r#"["cut short","bank"]"#).unwrap();

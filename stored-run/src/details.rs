@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
+use partita_checker::Verdict;
 use serde::{Deserialize, Serialize};
 
 use crate::Site;
@@ -17,9 +18,6 @@ pub struct Details {
     pub replicas_differ_since: Option<u64>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub broken_invariants: Vec<BrokenInvariant>,
-    /// By the name of an invariant: the first step that breaks it unless the design allows for that.
-    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub doubtful_steps: BTreeMap<String, String>,
     /// By the name of a check: its first violation, unless that is a crash, a logged error or a broken invariant.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub sites: BTreeMap<String, Site>,
@@ -27,6 +25,9 @@ pub struct Details {
     pub traced: Option<Traced>,
     #[serde(skip_serializing_if = "ReachedGroups::is_empty")]
     pub groups: ReachedGroups,
+    /// By check and by Raft group, if the check judges groups apart.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub by_group: BTreeMap<String, BTreeMap<String, Verdict>>,
     /// `None` for a system without majorities.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub outages: Option<LongestOutages>,

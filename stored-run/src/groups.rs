@@ -56,12 +56,18 @@ impl NodeRecord {
     /// A record for each group, which looks like that of a cluster with only its members. Without groups, it is the whole.
     pub fn parts(&self) -> impl Iterator<Item = Cow<'_, NodeRecord>> {
         let (mut own, mut shared) = (BTreeMap::<_, Vec<_>>::new(), Vec::new());
+        let mut open = BTreeMap::new();
         for entry in &self.entries {
             match &entry.event {
                 Event::InGroup { group, event } => {
                     own.entry(order(group)).or_default().push((entry, &**event))
                 }
                 Event::Status(_) | Event::ReadProbe { .. } => {}
+                // Probes are as many as groups, and a group asks only whether a node's latest was left open.
+                Event::Probe { outcome, .. } => {
+                    let is_open = matches!(outcome, crate::node_record::ProbeOutcome::Info { .. });
+                    shared.extend((open.insert(&entry.node, is_open) != Some(is_open)).then_some(entry));
+                }
                 _ => shared.push(entry),
             }
         }

@@ -4,7 +4,7 @@
 //! - Opening. [`open()`] verifies a directory against that list, and the [`upgrade`] turns an old or killed run into today's form. [`load`]
 //!   also reads the large files, into a [`Run`].
 //! - What was seen: the [`evidence`], the [`node_record`], [`resources`], [`traffic`], and each [`hit`] of a fault.
-//! - What was judged: the [`Summary`], which is `verdict.json`, with its [`Details`].
+//! - What was judged: the [`Summary`], which is `verdict.json`, with its [`Details`] and its list of [`Promise`]s.
 //! - What both the judge and the reports derive from a run: [`measures`], the [`timeline`], [`groups`] and [`history_queries`].
 //! - Leaving. [`export()`] copies a run without its [`secrets`], and [`remove()`] deletes only what Partita has made.
 
@@ -36,6 +36,7 @@ pub mod missed_operation;
 pub mod node_record;
 mod open;
 mod outcome;
+mod promise;
 mod read;
 mod remove;
 pub mod resources;
@@ -60,6 +61,7 @@ pub use load_run::{load, load_judged};
 pub use manifest::seal;
 pub use open::{StoredRun, history, looks_like_run, open, verdict};
 pub use outcome::{CheckOutcome, CheckResults, Gap, Held};
+pub use promise::{Promise, Standing, verdict_of};
 pub use read::{read_json, read_records};
 pub use remove::{
     DYING, foreign_entry, is_run, killed, remove, remove_from_nodes, remove_scratch, remove_unfinished,

@@ -54,6 +54,7 @@ pub struct Header {
     pub may_forget_term: bool,
     pub writes_trace: bool,
     pub has_atomic_checksums: bool,
+    pub may_have_atomic_checksums: bool,
     /// What the checksums stand for, such as "counts and sizes".
     pub checksum_kind: String,
     /// In the [part of a record](NodeRecord::parts) that is about a named group: that name.
@@ -103,6 +104,8 @@ pub enum Event {
     Applied(Checksum),
     /// A write of Partita's own, which was sent to this node, has ended.
     Probe {
+        #[serde(default)]
+        key: Option<Value>,
         began: u64,
         outcome: ProbeOutcome,
     },

@@ -17,10 +17,8 @@ pub enum CheckOutcome {
     Unknown(String),
     /// The check could not be made, so the run can't pass.
     Undecided(String),
-    /// This kind of run offers the check nothing to look at, for this reason. The run can pass, and names the gap.
+    /// The check had nothing to look at, for this reason. The run can pass only if that was not promised, and then names the gap.
     Skipped(String),
-    /// The run can pass, but only weakly, for this reason.
-    Weak(String),
     /// Work that was planned and not done, if any. It is stored in `not_exercised`, not among the `checks`.
     Missing(Vec<String>),
 }
@@ -31,7 +29,6 @@ pub struct Held {
     claim: String,
     observed: Vec<Observed>,
     skipped: Vec<String>,
-    weaknesses: Vec<String>,
     /// Follows the sentence, whatever the verdict.
     note: Option<String>,
     /// Follows the sentence if nothing was observed.
@@ -54,7 +51,6 @@ impl Held {
             claim: claim.into(),
             observed: Vec::new(),
             skipped: Vec::new(),
-            weaknesses: Vec::new(),
             note: None,
             remedy: None,
         };
@@ -74,10 +70,14 @@ impl Held {
         self
     }
 
-    /// Adds what speaks against the claim without refuting it, which makes the pass weak.
-    pub fn weakly(mut self, weaknesses: impl IntoIterator<Item = String>) -> Held {
-        self.weaknesses.extend(weaknesses);
-        self
+    /// The outcome of a check that may have met a sign of a bug, which it can't prove.
+    pub fn unless_in_doubt(self, sign: Option<String>) -> CheckOutcome {
+        sign.map_or(self.into(), CheckOutcome::Unknown)
+    }
+
+    /// The outcome of a check that may have lacked something which it needs.
+    pub fn unless_untested(self, lack: Option<String>) -> CheckOutcome {
+        lack.map_or(self.into(), CheckOutcome::Undecided)
     }
 
     pub fn with_note(self, note: Option<String>) -> Held {
@@ -94,15 +94,11 @@ impl Held {
         self.observed.iter().any(|it| it.count > 0)
     }
 
-    pub fn is_weak(&self) -> bool {
-        !self.weaknesses.is_empty()
-    }
-
     /// The same of a part of the cluster, which `preface` names. `rest` is a sentence about the other parts.
     /// A gap that `all` have is said of the whole.
     pub fn of_part(mut self, preface: &str, rest: Option<String>, all: &[&Held]) -> Held {
         let own = (self.skipped.iter_mut()).filter(|it| all.iter().any(|part| !part.skipped.contains(it)));
-        for text in own.chain(&mut self.weaknesses).chain([&mut self.claim]) {
+        for text in own.chain([&mut self.claim]) {
             text.insert_str(0, preface);
         }
         self.note = self
@@ -145,7 +141,7 @@ impl CheckOutcome {
             CheckOutcome::Invalid(reason) => (Verdict::Invalid, reason.clone()),
             CheckOutcome::Unknown(reason) => (Verdict::Unknown, reason.clone()),
             CheckOutcome::Undecided(reason) => (Verdict::NotExercised, reason.clone()),
-            CheckOutcome::Skipped(_) | CheckOutcome::Missing(_) | CheckOutcome::Weak(_) => return None,
+            CheckOutcome::Skipped(_) | CheckOutcome::Missing(_) => return None,
         })
     }
 }
@@ -164,7 +160,6 @@ pub struct CheckResults {
     pub checks: Vec<Analysis>,
     pub not_exercised: Vec<String>,
     pub gaps: Vec<Gap>,
-    pub weaknesses: Vec<String>,
 
     pub ended: EndReason,
     pub rate: crate::Rate,
@@ -180,12 +175,8 @@ impl CheckResults {
                 ..Analysis::default()
             }));
         let skipped = match outcome {
-            CheckOutcome::Held(held) if held.has_observed() => {
-                self.weaknesses.extend(held.weaknesses);
-                held.skipped
-            }
+            CheckOutcome::Held(held) if held.has_observed() => held.skipped,
             CheckOutcome::Skipped(why) => vec![why],
-            CheckOutcome::Weak(why) => return self.weaknesses.push(why),
             CheckOutcome::Missing(work) => return self.not_exercised.extend(work),
             _ => return,
         };
@@ -195,15 +186,11 @@ impl CheckResults {
 }
 
 impl CheckOutcome {
-    /// For tests: `invalid: ...`, `weak: ...` and so on.
+    /// For tests: `invalid: ...`, `unknown: ...` and so on.
     pub fn told(&self) -> String {
-        let mut results = CheckResults::default();
-        results.add(CheckKind::Other, self.clone());
-        match (results.weaknesses.first(), self.judged()) {
-            (Some(why), _) => format!("weak: {why}"),
-            (None, Some((verdict, reason))) => format!("{verdict}: {reason}"),
-            (None, None) => "skipped".into(),
-        }
+        self.judged().map_or("skipped".into(), |(verdict, reason)| {
+            format!("{verdict}: {reason}")
+        })
     }
 }
 

@@ -196,16 +196,9 @@ impl Summary {
     }
 
     /// What a pass does not cover, by subject.
-    pub fn gaps(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub(crate) fn stored_gaps(&self) -> impl Iterator<Item = (&str, &str)> {
         let facts = self.facts.iter();
         facts.filter_map(|(name, what)| Some((name.strip_prefix(GAP)?, what.as_str())))
-    }
-
-    /// The gaps of a pass in one sentence; none for any other verdict.
-    pub fn caveat(&self) -> Option<String> {
-        let gaps = Vec::from_iter(self.gaps().map(|(_, what)| what));
-        (self.verdict == Verdict::Valid && !gaps.is_empty())
-            .then(|| format!("Not checked: {}.", gaps.join("; ")))
     }
 
     /// Those of the [`FIGURES`] that the run has, and its longest outage, by name.

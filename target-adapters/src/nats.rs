@@ -33,7 +33,7 @@ mod status_observer;
 use std::io;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
 use administrator::NatsAdministrator;
@@ -101,6 +101,17 @@ const SYNCS_RAFT_SINCE: [u32; 3] = [2, 10, 23];
 /// Operations a second on lists. A read takes a request for each item.
 const LIST_RATE: f64 = 200.0;
 
+impl Nats {
+    /// Without `sync_interval: always`, NATS syncs every two minutes and says that a power cut may lose messages.
+    fn run_defaults(&self) -> RunDefaults {
+        static UNSYNCED: LazyLock<[String; 2]> =
+            LazyLock::new(|| ["power-cut", "torn-writes"].map(String::from));
+        let mut defaults = RunDefaults::default();
+        defaults.without_faults = if self.is_synced { &[] } else { &*UNSYNCED };
+        defaults
+    }
+}
+
 impl Target for Nats {
     facts! { self;
         name: self.name,
@@ -112,6 +123,7 @@ impl Target for Nats {
         needs_own_addresses: true,
         administers: &[Capability::Members, Capability::Leadership, Capability::EmptyDisks],
         named_faults: &["lost-disk"],
+        run_defaults: self.run_defaults(),
     }
 
     fn functions(&self, object: &str) -> &'static [&'static str] {
@@ -128,7 +140,7 @@ impl Target for Nats {
     }
 
     fn run_defaults_for(&self, object: &str) -> RunDefaults {
-        let mut defaults = RunDefaults::default();
+        let mut defaults = self.run_defaults();
         if object == LIST.name {
             (defaults.consistency, defaults.rate) = (Some("eventual"), Some(LIST_RATE));
         }

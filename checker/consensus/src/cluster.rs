@@ -82,6 +82,10 @@ impl Effect {
 
 #[derive(Debug, Default)]
 pub(crate) struct Cluster {
+    /// The invariants whose doubtful step the design allows for.
+    pub(crate) allowed: std::collections::BTreeSet<String>,
+    /// The line of the first `serve` whose node has no such `read`.
+    pub(crate) unpaired_serve: Option<u64>,
     pub(crate) protocol: Protocol,
     pub(crate) evidence: Evidence,
     pub(crate) nodes: BTreeMap<Name, Node>,
@@ -189,6 +193,7 @@ impl Cluster {
 
     pub(crate) fn learn(&mut self, event: &Event) -> Effect {
         self.evidence |= evidence::of(event);
+        self.allowed.extend(event.allows.iter().flatten().cloned());
         self.protocol = event.protocol.unwrap_or(self.protocol);
         if event.kind == Kind::Start || self.is_untraced(&event.by) {
             let node = self.nodes.entry(event.by.clone()).or_default();
@@ -245,7 +250,10 @@ impl Cluster {
                 self.reads.begin(&event.by, event.id.as_ref()?, read);
             }
             Kind::Serve => {
-                let read = self.reads.end(&event.by, event.id.as_ref()?)?;
+                let Some(read) = self.reads.end(&event.by, event.id.as_ref()?) else {
+                    self.unpaired_serve.get_or_insert(event.line);
+                    return None;
+                };
                 self.evidence |= evidence::READ
                     | match event.lease {
                         Some(true) => evidence::LEASED,

@@ -86,6 +86,8 @@ pub(crate) struct Event {
     pub(crate) protocol: Option<Protocol>,
     #[serde(default)]
     pub(crate) wiped: bool,
+    /// The invariants whose doubtful step the design allows for.
+    pub(crate) allows: Option<Vec<String>>,
     pub(crate) term: Option<u64>,
     pub(crate) vote: Option<(u64, Name)>,
     pub(crate) to: Option<Name>,

@@ -98,8 +98,11 @@ impl Group {
     }
 
     /// The suspicions for which the trace has the evidence.
-    pub(crate) fn shown(&self) -> impl Iterator<Item = &Suspicion> {
-        self.suspicions.iter().filter(|it| self.cluster.has(it.needs))
+    /// `reported` is what the nodes write for any group.
+    pub(crate) fn shown(&self, reported: Evidence) -> impl Iterator<Item = &Suspicion> {
+        self.suspicions
+            .iter()
+            .filter(move |it| self.cluster.has(it.needs & !reported))
     }
 
     /// The least evidence that an invariant lacks; `None` if it does not apply.

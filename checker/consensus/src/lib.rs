@@ -67,6 +67,8 @@ pub struct Report {
     pub malformed: Option<(u64, String)>,
     /// The line at which the check ended because of a restore or a forced new cluster. Those break every promise of a node.
     pub rewound: Option<u64>,
+    /// The line of the first `serve` that could not be checked, since its node has no `read` with that id.
+    pub unpaired_serve: Option<u64>,
 }
 
 /// Whether this line of a file is an event of a trace.
@@ -251,10 +253,16 @@ impl Checker {
 
     /// In the order of the trace.
     fn shown(&self) -> impl Iterator<Item = (&Group, &Suspicion)> {
+        // One program writes the events of all groups. So if it reports its writes, a group without any has stored nothing.
+        let stored = evidence::TERMS | evidence::VOTES | evidence::LOG;
+        let reported = self
+            .groups
+            .iter()
+            .fold(0, |all, it| all | it.cluster.evidence & stored);
         let mut all = Vec::from_iter(
             self.groups
                 .iter()
-                .flat_map(|group| group.shown().map(move |it| (group, it))),
+                .flat_map(|group| group.shown(reported).map(move |it| (group, it))),
         );
         all.sort_by_key(|it| it.1.line());
         all.into_iter()
@@ -283,9 +291,13 @@ impl Checker {
         self.slips.iter().map(|it| (it.line, it.why.as_str()))
     }
 
-    /// The steps that break an invariant unless the design allows for them, each with the condition on which it is safe.
+    /// The steps that break an invariant unless the design allows for them, if the trace does not say that it does. Each comes with the condition on which it is safe.
     pub fn doubtful_steps(&self) -> impl Iterator<Item = (&Violation, &'static str)> {
+        let is_allowed = |it: &Suspicion| {
+            (self.groups.iter()).any(|group| group.cluster.allowed.contains(it.violation.invariant))
+        };
         self.shown()
+            .filter(move |it| !is_allowed(it.1))
             .filter_map(|(_, it)| Some((&it.violation, it.safe_if?)))
     }
 
@@ -310,6 +322,9 @@ impl Checker {
                 .map(|it| (it.line, it.why.clone()))
                 .or(self.malformed.clone()),
             rewound: self.rewound,
+            unpaired_serve: (self.groups.iter().filter(|it| it.cluster.has(evidence::READ)))
+                .filter_map(|it| it.cluster.unpaired_serve)
+                .min(),
             ..Report::default()
         };
         for invariant in invariants::ALL {

@@ -7,7 +7,7 @@ use super::checkers::{EventualChecker, weakening};
 use super::evidence::Evidence;
 use super::models::{COUNTER, QUEUE, REGISTER};
 use crate::history_checker::CheckContext;
-use crate::verdict::{Analysis, Anomaly, Verdict};
+use crate::verdict::{Analysis, Anomaly, AnomalyFamily, Verdict};
 
 /// How the sentences begin.
 const LOST: &str = "Something was lost for good";
@@ -41,6 +41,23 @@ impl<'h> Losses<'h> {
     /// Adds a sentence to the reason, and returns it: whether the final reads show a loss. If they do, a loss becomes the first anomaly.
     pub(crate) fn add_to(self, analysis: &mut Analysis, history: &History) -> Option<String> {
         let Losses { checker, evidence } = self;
+        // Only the first violation of a key is explained. A value that nobody wrote is another bug, and must not hide behind it.
+        for other in evidence.examples(false) {
+            let family = other.kind().family();
+            let has = |family| analysis.anomalies.iter().any(|it| it.kind().family() == family);
+            let is_told =
+                has(family) || has(AnomalyFamily::FailedButSeen) && was_refused(history, other.culprit);
+            if !is_told
+                && [
+                    AnomalyFamily::Invented,
+                    AnomalyFamily::FailedButSeen,
+                    AnomalyFamily::Repeated,
+                ]
+                .contains(&family)
+            {
+                analysis.anomalies.push(other);
+            }
+        }
         // Every stale read of a register returns an overwritten value. So it must be clear that the test meant a read as final.
         let is_final = evidence.final_reads > 0
             && (evidence.is_settled || checker.eventual.model.name != REGISTER.model.name);
@@ -103,6 +120,13 @@ impl<'h> Losses<'h> {
         analysis.reason = format!("{} {sentence}", analysis.reason);
         Some(sentence)
     }
+}
+
+/// Whether a write that failed had the value which this read returned. The final reads call that a value from nowhere.
+fn was_refused(history: &History, read: partita_history::OpId) -> bool {
+    let seen = history.operation(read).output;
+    let mut refused = history.operations().filter(|it| it.outcome == Outcome::Fail);
+    refused.any(|it| it.input.as_pair().map_or(it.input, |(_, to)| to) == seen)
 }
 
 /// Whether a later change of a set or list can have hidden the loss of an earlier one.

@@ -202,11 +202,11 @@ fn check_history(
             results
                 .checks
                 .extend(of_liveness.checks.into_iter().filter(is_decided));
-            results.weaknesses = of_liveness.weaknesses;
         }
         results.checks = judge::in_doubt(results.checks, &evidence.doubts);
-        (results.weaknesses)
-            .extend((evidence.extent == Extent::Unfinished).then(|| judge::DID_NOT_END.to_owned()));
+        (results.checks).extend(
+            (evidence.extent == Extent::Unfinished).then(|| of_run::untested(judge::DID_NOT_END.into())),
+        );
     }
     results
         .weaknesses
@@ -261,6 +261,6 @@ pub(crate) fn check_trace<'a>(file: &'a Path, trace: &trace_file::Trace) -> Resu
             .map(|it| format!("not checked: {}", it.what))
             .collect(),
         not_read: Vec::new(),
-        weaknesses: results.weaknesses,
+        weaknesses: Vec::new(),
     })
 }

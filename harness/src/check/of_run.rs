@@ -4,7 +4,7 @@ use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Model, Verdict, Witness};
 use partita_history::History;
 use partita_stored_run::secrets::Secrets;
-use partita_stored_run::{CheckKind, OUTAGE, StoredRun, WARNINGS};
+use partita_stored_run::{CheckKind, OUTAGE, Standing, StoredRun, WARNINGS};
 
 use super::run_settings::RunSettings;
 use crate::judge::Judgement;
@@ -25,7 +25,6 @@ pub(super) struct Results {
     pub(super) weaknesses: Vec<String>,
 }
 
-/// The verdict is the run's, except that work which the run left undone only makes a pass weak: its history can be judged all the same.
 pub(super) fn judge(run: &StoredRun, history: &History, checkers: &Checkers<'_>) -> anyhow::Result<Results> {
     use CheckKind::{Outage, ReplicaProgress, StableLeader};
     let judgement = crate::judge::judge(run, history, checkers, |_| {})?;
@@ -41,11 +40,15 @@ pub(super) fn judge(run: &StoredRun, history: &History, checkers: &Checkers<'_>)
     let passed = summary.checks.extract_if(checkers.models.len().., is_only_named);
     let passed = Vec::from_iter(passed.map(|it| it.checker)).join(", ");
     notes.extend((!passed.is_empty()).then(|| format!("checks of the nodes that passed: {passed}")));
-    notes.extend(summary.gaps().map(|(_, what)| format!("not checked: {what}")));
-    let mut weaknesses = summary.not_exercised;
-    if summary.checks.iter().all(|it| it.verdict == Verdict::Valid) {
-        weaknesses.extend(summary.tested.into_iter().flat_map(|it| it.why));
-    }
+    notes.extend(
+        (summary.promises_with(Standing::NotPromised)).map(|it| format!("not checked: {}", it.reason)),
+    );
+    let undone = summary.not_exercised.join("; ");
+    let mut weaknesses = Vec::from_iter(summary.tested.into_iter().flat_map(|it| it.why));
+    weaknesses.retain(|_| summary.verdict == Verdict::Valid);
+    summary
+        .checks
+        .extend((!undone.is_empty()).then(|| untested(undone)));
     Ok(Results {
         checks: summary.checks,
         target: summary.target,
@@ -55,6 +58,16 @@ pub(super) fn judge(run: &StoredRun, history: &History, checkers: &Checkers<'_>)
         notes,
         weaknesses,
     })
+}
+
+/// The result of a history that can be judged, but is too little for a pass.
+pub(super) fn untested(why: String) -> Analysis {
+    Analysis {
+        checker: CheckKind::Exercised.name().into(),
+        verdict: Verdict::NotExercised,
+        reason: why,
+        ..Analysis::default()
+    }
 }
 
 /// Judges a run with the models and the limits that it had; `None` unless this program has all those models. It runs no script.

@@ -133,9 +133,11 @@ fn of_trace<'a>(
             it.name
         )
     });
-    match result.analysis.verdict {
-        Verdict::Valid => result.weaknesses.extend(apart),
-        _ => result.notes.extend(apart),
+    match apart {
+        Some(why) if result.analysis.verdict == Verdict::Valid => {
+            (result.analysis.verdict, result.analysis.reason) = (Verdict::NotExercised, why);
+        }
+        apart => result.notes.extend(apart),
     }
     if !arguments.json {
         print_painted(&fitted(&result.line(true)));

@@ -246,6 +246,7 @@ fn json(summary: &Summary, directory: &Path) -> serde_json::Value {
         "tested": summary.tested,
         "snapshots_installed": summary.snapshots_installed,
         "not_exercised": summary.not_exercised,
+        "promises": summary.promises(),
         "bytes": files::size(directory).ok(),
         "run_dir": directory.display().to_string(),
         "report": RunFile::Report.of(directory).display().to_string(),

@@ -133,7 +133,7 @@ fn details(
     Details {
         replicas_differ_since: cluster.replicas_differ_since(),
         broken_invariants: cluster.broken_invariants,
-        doubtful_steps: cluster.doubtful_steps,
+        by_group: cluster.by_group,
         traced: cluster.traced,
         groups: ReachedGroups {
             drawn: evidence.nodes.drawn_groups.clone(),

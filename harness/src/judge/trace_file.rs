@@ -21,8 +21,8 @@ pub(crate) struct Trace {
     pub(crate) report: Report,
     /// The lines that the report names, by their numbers.
     pub(crate) quotes: BTreeMap<u64, String>,
-    /// The steps that only some designs may take, as a clause for each invariant.
-    pub(crate) doubtful_steps: BTreeMap<String, String>,
+    /// The first step that breaks an invariant unless the design allows for it, with the line that would declare that.
+    pub(crate) doubtful_step: Option<String>,
     /// The lines that were skipped, although they look like events, each with what is wrong with it.
     pub(crate) slips: Vec<(u64, String)>,
     /// The nodes that have written events.
@@ -125,11 +125,11 @@ impl Trace {
         };
         let doubted = |(it, condition): (&Violation, &str)| {
             let (line, what) = (it.lines.last().copied().unwrap_or_default(), printable(&it.what));
-            let clause = format!(
-                "{what} (line {line} of the trace), which breaks `{}` unless {condition}",
+            format!(
+                "{what} (line {line} of the trace), which breaks `{0}` unless {condition}. If that is your design, add \
+                 \"allows\":[\"{0}\"] to the `start` events",
                 it.invariant
-            );
-            (it.invariant.to_owned(), clause)
+            )
         };
         let sum = |count: fn(&Counts) -> Option<u64>| counts.values().filter_map(count).reduce(|a, b| a + b);
         Ok(Trace {
@@ -143,7 +143,7 @@ impl Trace {
                     .shows_truncations()
                     .then(|| sum(|it| Some(it.truncations)).unwrap_or(0)),
             },
-            doubtful_steps: checker.doubtful_steps().map(doubted).collect(),
+            doubtful_step: checker.doubtful_steps().next().map(doubted),
             slips: checker.slips().map(|it| (it.0, it.1.into())).collect(),
             writers: checker.writers().map(str::to_owned).collect(),
             report,

@@ -220,7 +220,7 @@ fn run(
     Ok(Some(Attempt {
         verdict: outcome.verdict,
         findings: outcome.findings(),
-        unjudged: outcome.has_unjudged_history(),
+        unjudged: outcome.left_open().is_some(),
         command: if outcome.command.is_empty() {
             command(words)
         } else {

@@ -84,7 +84,7 @@ fn worst(attempts: &[Attempt]) -> (Verdict, String) {
         verdict if verdict == worst.verdict => (verdict, reason),
         Verdict::Unknown => (
             Verdict::Unknown,
-            format!("the checker gave up, beside a known violation: {reason}"),
+            format!("a check has no result, beside a known violation: {reason}"),
         ),
         verdict => (verdict, format!("only suppressed violations came: {reason}")),
     }

@@ -1,12 +1,33 @@
 //! Chooses the checks of a run's history, from its workload and `--consistency`.
 
 use anyhow::Context;
+use partita_checker::transactions::Level;
 use partita_checker::{Model, ObjectLevel};
 use partita_targets::Target;
 use partita_workloads::Workload;
 
 use super::RunRequest;
 use crate::registry::consistency::Consistency;
+
+impl super::Plan {
+    /// The level that a weaker `--isolation` promises, if the workload has transactions.
+    pub(super) fn level_of_isolation(&self) -> Option<Consistency> {
+        let is_postgres = self
+            .target
+            .facts()
+            .url
+            .is_some_and(|it| it.scheme == "postgresql");
+        let level = match self.isolation? {
+            "snapshot-isolation" => Level::SnapshotIsolation,
+            "repeatable-read" if is_postgres => Level::SnapshotIsolation,
+            // InnoDB's repeatable read loses updates, and mixes its snapshot with later writes.
+            "repeatable-read" | "read-committed" => Level::ReadCommitted,
+            "read-uncommitted" => Level::ReadUncommitted,
+            _ => return None,
+        };
+        Some(Consistency::Isolation(level)).filter(|it| self.models.iter().any(|model| it.concerns(model)))
+    }
+}
 
 /// The workload and its checks at the level asked for. Without one, the target's default is filled in if it concerns the workload.
 pub(super) fn at_level(

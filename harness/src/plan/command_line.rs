@@ -32,6 +32,7 @@ impl Plan {
         let mut request = self.to_request();
         request.faults.clear();
         request.left_out.clear();
+        request.spread_keys = false;
         if request.attach == attach::defined(target) {
             request.attach.clear();
         }
@@ -153,6 +154,7 @@ impl RunRequest {
             key_count,
             max_writes_per_key,
             cold_keys,
+            spread_keys: _,
             value_size,
             variables,
             topology,

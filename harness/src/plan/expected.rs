@@ -51,12 +51,43 @@ impl Plan {
             has_padded_values: self.padding().is_some(),
             has_forbidden_logs: !facts.forbidden_logs.is_empty(),
             has_breakpoints: self.holds_in_functions(),
+            other_objects: self.other_objects(),
+            lacks_power_cut: self.lacks_power_cut(),
             promises_liveness: self.promises_liveness(),
             without_majorities: self.without_majorities().map(|it| it.to_string()),
             // Only messages reach Maelstrom's nodes.
             without_comparison: (has_replicas && !facts.relays_messages).then(|| without_comparison.into()),
             without_padding: (self.value_size.and(self.values_together().err())).map(|it| it.to_string()),
         }
+    }
+
+    /// The user has described these, and may think that a run tests them.
+    fn other_objects(&self) -> Vec<String> {
+        let objects = object::ALL.iter().map(|it| it.name);
+        let is_other = |it: &&str| *it != self.workload.object() && !self.target.functions(it).is_empty();
+        let is_usual = super::resolve::usual_workload(self.target, self.placement.is_attached())
+            .is_ok_and(|it| it == self.workload.name());
+        let is_users = self.target.facts().definition.is_some() && is_usual;
+        objects
+            .filter(is_other)
+            .filter(|_| is_users)
+            .map(str::to_owned)
+            .collect()
+    }
+
+    /// A kill leaves unsynced data in the kernel's cache, so it is easily taken for the harder test.
+    fn lacks_power_cut(&self) -> bool {
+        let mut crashes = self
+            .planned()
+            .map(|it| it.0.facts())
+            .filter(|it| it.crashes)
+            .peekable();
+        self.target.facts().is_durable
+            && self.placement.is_local()
+            && !self.is_unpromised("power-cut")
+            && !self.left_out.contains_key("power-cut")
+            && crashes.peek().is_some()
+            && crashes.all(|it| !it.needs_disks)
     }
 
     pub(crate) fn checking(&self) -> Checking {

@@ -55,6 +55,11 @@ impl Plan {
         call.filter(|_| !sees_all && self.without_majorities().is_none())
     }
 
+    /// Whether keys begin with any letter, and so reach every shard of a store that splits by range.
+    pub(crate) fn spreads_keys(&self) -> bool {
+        (self.target.facts().run_defaults.spreads_keys).unwrap_or(self.spread_keys)
+    }
+
     pub(crate) fn promises_liveness(&self) -> bool {
         self.promised_outage_ms().is_some() || self.promises_stable_leader()
     }

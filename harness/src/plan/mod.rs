@@ -297,7 +297,15 @@ impl Plan {
     /// # Errors
     /// When something is unknown or out of range.
     pub(crate) fn settled(request: RunRequest) -> anyhow::Result<Plan> {
-        Plan::resolve(request)?.settle()
+        let plan = Plan::resolve(request.clone())?;
+        match plan.level_of_isolation().filter(|_| plan.consistency.is_none()) {
+            consistency @ Some(_) => Plan::resolve(RunRequest {
+                consistency,
+                ..request
+            })?
+            .settle(),
+            None => plan.settle(),
+        }
     }
 
     /// Fills in what a new plan records, and a stored one has as it is.
@@ -309,6 +317,7 @@ impl Plan {
         if self.target.facts().is_ours {
             options.snapshot_entries.get_or_insert(SNAPSHOT_ENTRIES);
         }
+        options.spread_keys = self.target.facts().definition.is_some();
         options.lease_reads |= self.defect.is_some_and(Defect::needs_leases);
         if let Some(file) = &options.schedule_file {
             options.schedule = ScheduleTable::read(file)?;
@@ -478,7 +487,7 @@ impl Plan {
         let mut parameters = self.settings();
         parameters.offered = Some(self.functions());
         parameters.sees_restarts = self.records_restarts();
-        parameters.key_spread = self.target.facts().run_defaults.spreads_keys.then_some(self.seed);
+        parameters.key_spread = self.spreads_keys().then_some(self.seed);
         parameters
     }
 

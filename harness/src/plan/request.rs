@@ -286,6 +286,10 @@ pub(crate) struct RunRequest {
     #[arg(skip)]
     #[serde(skip_serializing_if = "CrashPoints::is_empty")]
     pub(crate) crash_points: CrashPoints,
+    /// Whether keys begin with any letter, unless the target says. A stored plan that lacks this keeps its keys.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) spread_keys: bool,
     /// The faults left out of a set that was asked for, and why.
     #[arg(skip)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -325,6 +329,7 @@ impl Default for RunRequest {
             key_count: None,
             max_writes_per_key: None,
             cold_keys: COLD_KEYS,
+            spread_keys: false,
             value_size: None,
             variables: Vec::new(),
             topology: None,

@@ -8,14 +8,16 @@ use super::nemesis_syntax::named;
 use super::{Plan, unknown};
 
 const KILL: &str = "kill";
-/// Stands for every fault that crashes a node.
+/// Stands for every fault that crashes a node. So does `kill`, which is the mildest of them.
 const CRASHES: &str = "crashes";
 
 /// The role of each entry that has this fault; `None` for an entry about all nodes.
 fn roles(target: &dyn Target, fault: &str) -> Vec<Option<&'static str>> {
     let entries = target.facts().run_defaults.without_faults.iter();
-    let has_it =
-        |name| name == fault || name == CRASHES && fault::find(fault).is_some_and(|it| it.facts().crashes);
+    let has_it = |name| {
+        name == fault
+            || [CRASHES, KILL].contains(&name) && fault::find(fault).is_some_and(|it| it.facts().crashes)
+    };
     let entries = entries.map(|it| fault::split_role(it));
     entries
         .filter(|&(name, _)| has_it(name))

@@ -91,7 +91,7 @@ pub(crate) struct Attempt {
     /// What shrinking has left of its violations.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) cases: Vec<Case>,
-    /// Whether a check of its history has given up.
+    /// Whether a check has given up or is in doubt, beside its violations.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) unjudged: bool,
 }

@@ -11,14 +11,12 @@ use partita_checker::findings::Fate;
 use partita_history::{FaultPhase, History, Outcome, Value, object, printable};
 use partita_reports::Report;
 use partita_stored_run::evidence::Doubt;
-use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::secrets::Secrets;
 use partita_stored_run::{CheckKind, FaultCount, Run};
 
 use super::clients::{CALLS, Calls};
 use super::job::Job;
 use super::subprocess;
-use crate::judge::cluster::forgotten_term;
 use crate::judge::lagging_reads;
 use crate::judge::violations;
 use crate::os::files;
@@ -102,8 +100,6 @@ pub(crate) enum Ending {
     /// With what the check of the trace has said, if there is one.
     Passed(Option<String>),
     Failed(Failed),
-    /// It has passed, but this node has forgotten a term. That explains no violation.
-    ForgotTerm(String),
     /// It has shown nothing, for this reason.
     Open(String),
 }
@@ -169,7 +165,7 @@ impl Trial {
         match (applies(plan) && !is_cancelled()).then(|| self.run(plan, folder, is_cancelled))? {
             Ending::Failed(failed) => Some(failed),
             // A control only ever adds a doubt, so whatever keeps it from running leaves the verdict as it is.
-            Ending::Passed(_) | Ending::ForgotTerm(_) | Ending::Open(_) => None,
+            Ending::Passed(_) | Ending::Open(_) => None,
         }
     }
 
@@ -253,10 +249,6 @@ impl Trial {
             }));
         }
         if checks.is_empty() {
-            let history = partita_stored_run::history(&outcome.run_dir)?.unwrap_or_default();
-            if let Some(fall) = forgotten_term::find(&NodeRecord::read(&outcome.run_dir)?, &history) {
-                return Ok(Ending::ForgotTerm(fall));
-            }
             let took = |name| {
                 outcome
                     .faults
@@ -267,14 +259,7 @@ impl Trial {
                 true if outcome.operations.values().all(|it| it.ok == 0) => {
                     Ending::Open(outcome.reason.clone())
                 }
-                true => {
-                    let doubted = partita_stored_run::verdict(&outcome.run_dir)?
-                        .details
-                        .doubtful_steps
-                        .into_values();
-                    let doubted = String::from_iter(doubted.map(|it| format!("; but {it}")));
-                    Ending::Passed(of_trace.map(|it| it.reason.clone() + &doubted))
-                }
+                true => Ending::Passed(of_trace.map(|it| it.reason.clone())),
                 false => {
                     Ending::Open(why_no_effect(&outcome.run_dir).unwrap_or_else(|| outcome.reason.clone()))
                 }

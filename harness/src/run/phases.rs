@@ -19,6 +19,7 @@ use super::cluster::startup::{self, LiveCluster};
 use super::finish::conclusion::Ran;
 use super::finish::judging::{self, Judging};
 use super::finish::{after_verdict, diagnostics, last_look, store_evidence, teardown, used_files};
+use super::observe::empty_disk;
 use super::observe::exits::EarlyRecord;
 use super::observe::phase_timings::PhaseTimer;
 use super::observe::resources::{Hindrances, Sampling};
@@ -153,6 +154,10 @@ impl Test {
             .transpose()?;
         let mut announcing = announce(run, &live, &watchers.online);
 
+        let watches_data = is_sampled && run.plan.placement.is_local() && !run.plan.disk_faults().is_empty();
+        let data = || empty_disk::small_files((0..cluster.len()).map(|it| cluster.data(it)).collect());
+        let data_before = watches_data.then(data).flatten();
+
         // 3. and 4. Operations are performed while faults are injected. All events go to the history.
         let applied = load.apply(run, &live, watchers).await?;
         run.plan.check_generator()?;
@@ -179,6 +184,7 @@ impl Test {
             large_values: live.large_values.clone(),
             remarks,
             messages: messages.transpose().map_err(anyhow::Error::msg)?,
+            has_unchanged_data: data_before.is_some() && data_before == data(),
             breakpoint_gap: cluster.breakpoint_gap(),
             ..Nodes::default()
         };

@@ -14,7 +14,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use partita_checker::{Anomaly, Verdict};
 use partita_kernel::child::Parent;
-use partita_stored_run::{CheckKind, EndReason, Summary};
+use partita_stored_run::{CheckKind, EndReason, Promise, Standing, Summary, verdict_of};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 
@@ -73,10 +73,20 @@ impl FinishedRun {
         checks.map(CheckKind::of)
     }
 
-    /// Whether a check of its history has given up, whatever the others have found.
-    pub(crate) fn has_unjudged_history(&self) -> bool {
-        self.checks_with(Verdict::Unknown)
-            .any(|it| matches!(it, CheckKind::Linearizability | CheckKind::Other))
+    /// What keeps it from passing although its violations are suppressed, with the verdict that follows from that.
+    pub(crate) fn left_open(&self) -> Option<(Verdict, &str)> {
+        // A violation cuts a run short, so these say nothing more.
+        let follows = |it: &Promise<'_>| {
+            it.standing == Standing::NotTested
+                && !matches!(it.kind(), CheckKind::Consensus | CheckKind::Answers)
+        };
+        let mut open = self.promises();
+        open.retain(|it| matches!(it.standing, Standing::InDoubt | Standing::NotTested) && !follows(it));
+        let reason = open
+            .iter()
+            .min_by_key(|it| it.standing != Standing::InDoubt)?
+            .reason;
+        Some((verdict_of(open), reason))
     }
 
     /// The name of its first anomaly, or else of the first check that failed.

@@ -11,7 +11,7 @@ use partita_stored_run::CheckKind;
 use serde::{Deserialize, Serialize};
 
 use super::Case;
-use super::signature::{HISTORY, LAGGING, ORDER, Signature, UNAVAILABLE, family};
+use super::signature::{HISTORY, LAGGING, LOST, LOST_OR_STALE, STALE, Signature, UNAVAILABLE, family};
 use super::trigger::{Need, Trigger, with_milder};
 
 /// One `[[known]]`. A field that is empty matches anything.
@@ -142,7 +142,14 @@ impl Suppression {
         let (it, any_form) = (&case.signature, Need::Form("*".into()));
         let texts = [
             (&self.check, &it.check),
-            (&self.family, &it.family),
+            (
+                &self.family,
+                if self.family == LOST_OR_STALE && it.is_lost_or_stale() {
+                    &self.family
+                } else {
+                    &it.family
+                },
+            ),
             (&self.object, &case.object),
             (
                 &self.message,
@@ -210,7 +217,9 @@ impl Suppression {
         let class = match (&*self.check, &*self.family, &*self.message) {
             ("", "", "") => "violation".into(),
             (check, "", "") => format!("violation of the check `{check}`"),
-            (_, ORDER, "") => "lost write and stale read".into(),
+            (_, LOST_OR_STALE, "") => "lost write and stale read".into(),
+            (_, LOST, "") => "lost write".into(),
+            (_, STALE, "") => "stale read".into(),
             (_, UNAVAILABLE, "") => "cluster that does not serve again".into(),
             (_, LAGGING, "") => "replica that does not catch up".into(),
             (_, _, exit) if exit.starts_with("signal: ") || exit.starts_with("exit status: ") => {

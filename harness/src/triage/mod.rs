@@ -111,6 +111,7 @@ impl Case {
         let is_as_exact = |it: &Case| {
             (it.signature.check.is_empty()
                 || it.signature == self.signature
+                || it.signature.family == signature::LOST_OR_STALE
                 || former.as_ref() == Some(&it.signature))
                 && it.is_proved() >= self.is_proved()
         };

@@ -1,6 +1,6 @@
 //! What identifies a bug as soon as it is seen, without any further run.
 //!
-//! One bug has many names, which depend on who sees it first: a lost write may be a stale read the next time, or a list that
+//! One bug has many names, which depend on who sees it first: a stale read may be an inversion the next time, or a list that
 //! became shorter. So the anomalies of built-in checks fall into a few families. Only its author knows how the names of a
 //! user's own check are related, so each of them is a family of its own.
 
@@ -14,9 +14,13 @@ pub(crate) const HISTORY: &str = "history";
 pub(crate) const LAGGING: &str = "lagging-replica";
 pub(crate) const UNAVAILABLE: &str = "unavailable";
 
-pub(super) const ORDER: &str = "lost-or-stale";
+/// A write that is gone for good, and any other answer that no order of the operations explains.
+pub(crate) const LOST: &str = "lost";
+pub(crate) const STALE: &str = "stale";
+/// Stands for both in suppressions. Stored findings may have it too.
+pub(super) const LOST_OR_STALE: &str = "lost-or-stale";
 const FAMILIES: [(AnomalyFamily, &str); 7] = [
-    (AnomalyFamily::Order, ORDER),
+    (AnomalyFamily::Order, STALE),
     (AnomalyFamily::Invented, "invented"),
     (AnomalyFamily::Repeated, "duplicated"),
     (AnomalyFamily::FailedButSeen, "failed-but-seen"),
@@ -26,7 +30,7 @@ const FAMILIES: [(AnomalyFamily, &str); 7] = [
 ];
 
 /// A field that does not apply is empty.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Signature {
     pub(crate) check: String,
@@ -41,6 +45,9 @@ pub(crate) struct Signature {
 
 /// The family of an anomaly of a built-in check.
 pub(super) fn family(anomaly: &Anomaly) -> &str {
+    if anomaly.is_loss() {
+        return LOST;
+    }
     FAMILIES
         .iter()
         .find(|it| it.0 == anomaly.kind().family())
@@ -62,7 +69,7 @@ impl Signature {
         }
         let has_our_names = kind == CheckKind::Linearizability || Model::by_name(&check.model).is_some();
         // An explanation that was cut short has no name, like an anomaly that fits no pattern.
-        let family = anomaly.map_or(ORDER, |it| if has_our_names { family(it) } else { &it.name });
+        let family = anomaly.map_or(STALE, |it| if has_our_names { family(it) } else { &it.name });
         Signature {
             check: HISTORY.into(),
             family: family.into(),
@@ -92,10 +99,20 @@ impl Signature {
         Some(format!("crash in {function}: {}", self.message))
     }
 
+    pub(crate) fn is_lost_or_stale(&self) -> bool {
+        self.check == HISTORY && [LOST, STALE, LOST_OR_STALE].contains(&self.family.as_str())
+    }
+
+    /// Whether one bug may have both. A run that ends early, or overwrites a lost value, shows only a stale read.
+    pub(crate) fn may_be(&self, other: &Signature) -> bool {
+        self == other || self.is_lost_or_stale() && other.is_lost_or_stale() && self.object == other.object
+    }
+
     /// Whether few bugs have it. Many lose a write, but few send a progress notification early.
     pub(crate) fn is_telling(&self) -> bool {
         let is_of_watches = |it| matches!(it, AnomalyFamily::SkippedEvent | AnomalyFamily::MisplacedProgress);
         self.check == HISTORY
+            && !self.is_lost_or_stale()
             && FAMILIES
                 .iter()
                 .all(|it| it.1 != self.family || is_of_watches(it.0))

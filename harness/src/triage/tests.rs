@@ -118,7 +118,7 @@ fn a_suppression_that_can_not_match_is_pointed_out_and_one_that_matches_all_is_r
     for (field, flaw) in [
         ("needs = ['powercut']", "no fault `powercut`"),
         ("anomalies = ['Stale Read']", "spelt `stale read`"),
-        ("family = 'stale read'", "is `lost-or-stale`"),
+        ("family = 'stale read'", "is `stale`"),
         ("check = 'crash'", "check `crash`"),
     ] {
         let suppressions = read(&format!("[[known]]\n{field}")).unwrap();

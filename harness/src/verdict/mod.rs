@@ -13,9 +13,9 @@ use partita_checker::{Analysis, Model, ObjectLevel, Verdict};
 use partita_history::{History, Outcome, counted};
 use partita_stored_run::evidence::Doubt;
 use partita_stored_run::measures::count_faults;
-use partita_stored_run::{CheckKind, CheckResults, EndReason, Outcomes, Rate, Summary, Tested};
+use partita_stored_run::{CheckKind, CheckResults, EndReason, Outcomes, Rate, Summary, Tested, verdict_of};
 
-/// Fills in the verdict, which is the worst of all checks, its reason, and the counts.
+/// Fills in the verdict, which follows from its promises, its reason, and the counts.
 pub(crate) fn decide(mut summary: Summary, history: &History, checked: CheckResults) -> Summary {
     summary.ended = checked.ended.name().to_owned();
     summary.rate = checked.rate;
@@ -28,12 +28,7 @@ pub(crate) fn decide(mut summary: Summary, history: &History, checked: CheckResu
     summary.tested = summary
         .effort()
         .strength(&summary.checks, history)
-        .map(|mut strength| {
-            let mut others = checked.weaknesses;
-            others.retain(|it| !strength.weaknesses.contains(it));
-            strength.weaknesses.extend(others);
-            Tested::from(strength)
-        });
+        .map(Tested::from);
     weigh(summary, &[])
 }
 
@@ -42,12 +37,7 @@ pub(crate) fn weigh(summary: Summary, doubts: &[Doubt]) -> Summary {
     let mut summary = doubts
         .iter()
         .fold(summary, |summary, it| doubt::applied(it, summary));
-    let exercised = match summary.not_exercised.is_empty() {
-        true => Verdict::Valid,
-        false => Verdict::NotExercised,
-    };
-    let verdicts = summary.checks.iter().map(|check| check.verdict);
-    summary.verdict = verdicts.fold(exercised, Verdict::join);
+    summary.verdict = verdict_of(summary.promises());
     summary.exit_code = summary.verdict.exit_code();
     summary.reason = reason(&summary);
     summary

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Output, Stdio};
 
 use flate2::read::GzDecoder;
-use partita_stored_run::evidence::{Evidence, Results};
+use partita_stored_run::evidence::{Evidence, Extent, Results};
 use partita_stored_run::{RunFile, compression};
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -78,6 +78,42 @@ fn in_todays_form(run: &Path) {
 
 fn output(command: &str, run: &Path) -> Output {
     partita(&[command]).arg(run).output().unwrap()
+}
+
+/// Each record keeps only a first part, and the manifest agrees with that, as after a kill at any moment.
+#[test]
+fn less_evidence_never_turns_a_failure_into_a_pass() {
+    let _turn = small_turn();
+    let archives = files_below(&stored("runs"));
+    for seed in 0..partita_skip::sample_size(1_000) {
+        let mut random = ChaCha8Rng::seed_from_u64(seed);
+        let archive = archives.choose(&mut random).unwrap();
+        let home = unpacked(archive);
+        let run = home.path().join("run");
+        if RunFile::Evidence.is_in(&run) && stored_verdict(&run)["verdict"] != "valid" {
+            in_todays_form(&run);
+            let evidence = partita_stored_run::open(&run).unwrap().evidence;
+            let (is_killed, cut) = match random.random() {
+                true => (true, vec![RunFile::History, RunFile::Nodes, RunFile::Trace]),
+                // The nodes of a run that went to its end have told nothing.
+                false => (false, vec![RunFile::Trace]),
+            };
+            for file in cut.into_iter().filter_map(|it| it.find(&run)) {
+                Damage::CutAtLine(if is_killed { random.random() } else { 0.0 }).apply(&file);
+            }
+            fs::remove_file(RunFile::Verdict.of(&run)).unwrap();
+            let extent = if is_killed {
+                Extent::Unfinished
+            } else {
+                evidence.extent
+            };
+            Evidence { extent, ..evidence }.write(&run).unwrap();
+            let checked = output("check", &run);
+            let case = format!("seed {seed}: {}: {}", archive.display(), printed(&checked));
+            assert!(matches!(checked.status.code(), Some(1..=3 | 254 | 255)), "{case}");
+        }
+        fs::remove_dir_all(run).unwrap();
+    }
 }
 
 #[test]

@@ -140,7 +140,7 @@ fn failing_final_reads_do_not_delay_a_certain_violation() {
     assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let checks = json(&output)["checks"].to_string();
     for part in [
-        "not waited for, because a violation was certain: keys r0",
+        "not waited for, because a violation was certain: keys ",
         "HTTP 500 worn out",
     ] {
         assert!(checks.contains(part), "{checks}");

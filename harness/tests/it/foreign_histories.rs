@@ -65,7 +65,8 @@ fn the_keys_of_a_run_began_empty() {
     std::fs::write(run.path().join("history.jsonl"), history).unwrap();
     std::fs::write(run.path().join("plan.toml"), "workload = \"txn-append\"").unwrap();
     expect(run.path(), "", 1, "read-from-nowhere");
-    expect(run.path(), "--initial any", 0, "taken to have been [808]");
+    // The run has not ended, so it can't pass.
+    expect(run.path(), "--initial any", 3, "taken to have been [808]");
 }
 
 #[test]

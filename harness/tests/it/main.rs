@@ -34,6 +34,7 @@ mod facts;
 mod failpoints;
 mod fault_pacing;
 mod findings;
+mod flaws;
 mod folder;
 mod foreign_histories;
 #[path = "../../src/text/documented_formats.rs"]

@@ -70,10 +70,8 @@ fn a_resumed_hunt_keeps_what_is_not_its_own_and_each_run_that_fails() {
     let runs_before = runs();
     fs::rename(home.path().join("forgets"), home.path().join("invents")).unwrap();
     let told = result(&home, "hunt --resume hunt", &[0, 3]);
-    assert!(
-        told["groups"][1]["cases"][0]["recent"].as_u64() > Some(0),
-        "{told}"
-    );
+    let known = told["groups"].as_array().unwrap().last().unwrap();
+    assert!(known["cases"][0]["recent"].as_u64() > Some(0), "{told}");
     assert_eq!(runs(), runs_before);
 
     for (path, contents) in before {

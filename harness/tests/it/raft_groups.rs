@@ -68,7 +68,7 @@ fn reads_that_fail_for_some_keys_break_only_a_promise_for_each_key() {
         options,
         6,
         0,
-        &["no read of key", "max_outage_per_key = true"],
+        &["outages of single keys, which are allowed"],
     );
 }
 

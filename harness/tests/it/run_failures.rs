@@ -409,7 +409,7 @@ fn nothing_outlives_a_killed_controller(network: &str) {
         .arg(runs.path().join("latest/history.jsonl"))
         .output()
         .unwrap();
-    assert_eq!(checked.status.code(), Some(0), "{}", printed(&checked));
+    assert_eq!(checked.status.code(), Some(3), "{}", printed(&checked));
     assert!(printed(&checked).contains("did not end"), "{}", printed(&checked));
 }
 

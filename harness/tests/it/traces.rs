@@ -241,16 +241,14 @@ fn a_file_gets_its_violation_or_its_gaps_or_its_malformed_line() {
 }
 
 #[test]
-fn a_trace_may_come_through_a_pipe_and_the_files_of_single_nodes_get_a_warning() {
+fn a_trace_may_come_through_a_pipe_and_the_files_of_single_nodes_get_no_pass() {
     let home = Folder::new();
     let lines = ["a", "b"].map(|node| format!("{{\"n\":\"{node}\",\"e\":\"propose\",\"term\":2}}\n"));
     for (name, text) in [("a", &lines[0]), ("b", &lines[1]), ("both", &lines.concat())] {
         fs::write(home.path().join(name), text).unwrap();
     }
-    let is_weak = |files| {
-        json(&output(home.path(), &format!("check --json {files}")))["files"][1]["tested"]["weakly"].clone()
-    };
-    assert_eq!([is_weak("a b"), is_weak("a a")], [true, false]);
+    let verdict = |files| json(&output(home.path(), &format!("check --json {files}")))["verdict"].clone();
+    assert_eq!([verdict("a b"), verdict("a a")], ["not-exercised", "valid"]);
 
     let mut check = partita(&["check", "-"]);
     let piped = check

@@ -185,7 +185,7 @@ fn sets_spare_only_the_faults_and_roles_that_are_named() {
         });
         Vec::from_iter(BTreeSet::from_iter(hit)).join(" ")
     };
-    assert_eq!(planned("kill"), "pause restart-storm");
+    assert_eq!(planned("kill"), "pause");
     assert_eq!(planned("crashes"), "pause");
     assert_eq!(planned("crashes@worker"), "kill@api pause restart-storm@api");
     assert!(planned("kill@wroker").contains("unknown role `wroker`"));

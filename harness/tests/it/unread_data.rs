@@ -534,7 +534,7 @@ fn a_damaged_file_is_no_plain_pass() {
     let [_, _, lines, ..] = everywhere(|_| String::new());
     std::fs::write(run.path().join("history.jsonl"), &lines[..lines.len() - 9]).unwrap();
     let said = printed(&partita(&["check"]).arg(run.path()).output().unwrap());
-    assert!(said.contains("weakly tested"), "{said}");
+    assert!(said.contains("not exercised"), "{said}");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 //! Each thing to say is a [`Block`]. They get their rows in the order of their urgency, and what does not fit is left to `-v` and the report.
 
 use partita_checker::Verdict;
-use partita_stored_run::{FaultCount, Outcomes, RunFile, STACK};
+use partita_stored_run::{FaultCount, Outcomes, Promise, RunFile, STACK, Standing};
 
 use super::{LABEL, Sheet, foot, verdict_line};
 use crate::anomaly_context;
@@ -17,6 +17,7 @@ use crate::run_words::RunWords;
 /// A terminal has 24, and the prompt takes one.
 const ROWS: usize = 23;
 const STACK_ROWS: usize = 6;
+const VIOLATION_ROWS: usize = 3;
 
 /// Where a block stands, whatever its urgency.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -269,14 +270,20 @@ fn blocks(run: &Report<'_>, remarks: &[(&str, &String)], width: usize) -> Vec<Bl
         }
     }
     all.extend(failover_note(run, run.timeline()).map(|it| Block::prose(Remarks, "", &it, 3)));
-    let later = run
-        .violation_lines()
-        .into_iter()
-        .map(|(follows, it)| if follows { format!("then {it}") } else { it });
+    // A finding of its own must not lose its row to what has followed another.
+    let mut later = run.violation_lines();
+    let mut room = VIOLATION_ROWS.saturating_sub(later.iter().filter(|it| !it.0).count());
+    let cut = Vec::from_iter(later.extract_if(.., |it| {
+        let is_cut = it.0 && room == 0;
+        room = room.saturating_sub(it.0.into());
+        is_cut
+    }));
+    later.extend(cut);
+    let later = (later.into_iter()).map(|(follows, it)| if follows { format!("then {it}") } else { it });
     all.push(Block {
         parts: later.collect(),
         form: Form::List,
-        ..Block::prose(Facts, "violations", "", 3)
+        ..Block::prose(Facts, "violations", "", VIOLATION_ROWS)
     });
     all.extend(
         anomaly
@@ -307,11 +314,11 @@ fn blocks(run: &Report<'_>, remarks: &[(&str, &String)], width: usize) -> Vec<Bl
 }
 
 fn gaps(run: &Report<'_>, width: usize) -> Option<Block> {
-    let told = |(subject, what): (&str, &str)| match what.len() > 4 * width {
-        true => format!("a part of `{subject}`, which -v names"),
-        false => what.to_owned(),
+    let told = |it: Promise<'_>| match it.reason.len() > 4 * width {
+        true => format!("a part of `{}`, which -v names", it.check),
+        false => it.reason.to_owned(),
     };
-    let mut gaps = Vec::from_iter(run.summary.gaps().map(told));
+    let mut gaps = Vec::from_iter(run.summary.promises_with(Standing::NotPromised).map(told));
     gaps.sort_by_key(String::len);
     (run.verdict() == Verdict::Valid && !gaps.is_empty()).then(|| {
         Block::prose(
@@ -369,7 +376,7 @@ fn work(run: &Report<'_>) -> impl Iterator<Item = (&'static str, String)> {
 /// Those that have neither passed nor been told, and then those that have passed.
 fn checks(run: &Report<'_>) -> impl Iterator<Item = (&'static str, String)> {
     // The reason of `assertions` says which of them were never reached, and that is a gap.
-    let checks = run.summary.checks.iter();
+    let checks = run.summary.promises().into_iter().filter_map(|it| it.analysis);
     let (passed, mut others): (Vec<_>, Vec<_>) =
         checks.partition(|it| it.verdict == Verdict::Valid && it.checker != "assertions");
     others.retain(|it| {

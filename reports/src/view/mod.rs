@@ -154,9 +154,11 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
         headline: headline.first_lines(),
         quote: findings::split(&headline.text).1,
         findings: findings::findings(run, &headline),
-        gaps: (summary.gaps().filter(|_| run.verdict() == Verdict::Valid))
-            .map(|it| run.sentence(it.1))
-            .collect(),
+        gaps: (summary
+            .promises_with(partita_stored_run::Standing::NotPromised)
+            .filter(|_| run.verdict() == Verdict::Valid))
+        .map(|it| run.sentence(it.reason))
+        .collect(),
         standing: standing(run),
         shrunk: run.clues.shrunk.as_deref(),
         picture: picture(run),

@@ -24,6 +24,8 @@ pub struct Conditions {
     /// Whether that promise also holds for the reads of each key, and for its writes.
     pub max_outage_per_key: bool,
     pub stable_leader: bool,
+    /// How long the cluster may take to serve again after a fault; `None` if the run has not been held to that during its load.
+    pub recovery_limit: Option<u64>,
 }
 
 /// A time in which some nodes or links can't be counted on.

@@ -35,6 +35,10 @@ pub struct Expected {
     pub has_forbidden_logs: bool,
     pub has_breakpoints: bool,
     pub promises_liveness: bool,
+    /// The types of objects that the target has, and that the workload leaves alone.
+    pub other_objects: Vec<String>,
+    /// Whether its nodes promise to survive a power cut, and the plan has none.
+    pub lacks_power_cut: bool,
     /// Why liveness can't be measured, as a clause.
     pub without_majorities: Option<String>,
     /// Why replicas would go without a comparison, as a clause; `None` if nobody expects one.

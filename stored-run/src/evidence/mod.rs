@@ -198,6 +198,8 @@ pub struct Nodes {
     pub drawn_groups: BTreeSet<String>,
     /// Why threads were not held in functions, if they were to be.
     pub breakpoint_gap: Option<String>,
+    /// Whether their data directories were the same before the load and after the recovery.
+    pub has_unchanged_data: bool,
     /// The times in which not even a timer came.
     pub standstills: Vec<Range<u64>>,
 }

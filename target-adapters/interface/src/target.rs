@@ -266,10 +266,10 @@ pub struct RunDefaults {
     pub max_outage: Option<Duration>,
     /// An upper limit for `--cold-keys`.
     pub cold_keys: Option<u32>,
-    /// Whether `max_outage` holds for the reads and the writes of each key.
-    pub max_outage_per_key: bool,
-    /// Whether its keys may begin with any letter.
-    pub spreads_keys: bool,
+    /// Whether single keys may go without reads or writes for longer than `max_outage`.
+    pub blocks_keys: bool,
+    /// Whether its keys may begin with any letter. If this is not set, those of a definition do.
+    pub spreads_keys: Option<bool>,
 }
 
 /// How a process is run: its directory, environment and stop signal.

@@ -102,6 +102,8 @@ pub struct TargetFacts<'a> {
     pub snapshot_evidence: Option<SnapshotEvidence<'a>>,
     /// Whether a checksum and its position are read in one step, so that nodes can be compared under load.
     pub has_atomic_checksums: bool,
+    /// Whether the target leaves that open. A lasting difference between its checksums is then a sign of a bug.
+    pub may_have_atomic_checksums: bool,
     /// Whether it is known to hold texts of up to 4 KiB in place of integers (`--value-size`), in every workload. Others may, too: a
     /// run tries that before its load.
     pub takes_padded_values: bool,
@@ -302,6 +304,7 @@ impl Default for TargetFacts<'_> {
             members: MemberFacts::default(),
             snapshot_evidence: None,
             has_atomic_checksums: false,
+            may_have_atomic_checksums: false,
             takes_padded_values: false,
             diagnostics: None,
             variables: &[],

@@ -13,7 +13,7 @@ use serde_json::Value as Json;
 
 use super::call_client::{Attempt, CONDITIONAL, Call, only_reads};
 use super::error_heuristics;
-use super::extract_from_response::{self, Condition, Pointer, is_set, signature_in};
+use super::extract_from_response::{self, Condition, NOT_DONE, Pointer, is_set, signature_in};
 use super::reply::{self, ERROR, LINE, ResponseMatcher, SUCCESS, any_confirms, any_matches, describe};
 use crate::http::HttpResponse;
 use crate::{Completion, Request};
@@ -344,7 +344,15 @@ impl Call {
                     // A wrong pointer would make every refusal a read of "no value".
                     let is_found = self.observed.as_ref().is_some_and(|at| at.find(json).is_some());
                     let observed = observed.filter(|_| is_found || self.has_found.load(Relaxed));
-                    return extract_from_response::refused(request, observed.as_deref(), &self.has_found);
+                    let mut refusal =
+                        extract_from_response::refused(request, observed.as_deref(), &self.has_found);
+                    // A call that compares a version, which a step before it has read, says nothing of the value.
+                    let compares_value =
+                        object == object::REGISTER.name && request.f == "cas" && self.before.is_empty();
+                    if compares_value && refusal.error.as_deref() == Some(NOT_DONE) {
+                        refusal.error = Some(format!("{}: {NOT_DONE}", object::OTHER_VALUE));
+                    }
+                    return refusal;
                 }
             }
         }

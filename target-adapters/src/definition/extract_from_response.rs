@@ -199,6 +199,8 @@ fn undecodable<'a>(contents: Contents, f: &str, result: &'a Value) -> Option<&'a
     }
 }
 
+pub(super) const NOT_DONE: &str = "the answer says that it was not done";
+
 /// The completion of a compare-and-set that was refused. The observed value counts as a read if it is valid. Until some refusal
 /// `has_observed` a valid value, an invalid one may be a mistake in the definition.
 pub(super) fn refused(
@@ -206,7 +208,7 @@ pub(super) fn refused(
     observed: Option<&Json>,
     has_observed: &AtomicBool,
 ) -> Completion {
-    let not_done = || Completion::refused(request, "the answer says that it was not done");
+    let not_done = || Completion::refused(request, NOT_DONE);
     let (Some((from, _)), Some(seen)) = (request.value.as_pair().filter(|_| request.f == "cas"), observed)
     else {
         return not_done();

@@ -75,7 +75,12 @@ impl GroupsSpec {
                 }
                 None => key,
             };
-            if let Some(name) = name.filter(|it| !it.is_empty())
+            let name = name.filter(|it| !it.is_empty());
+            if name.is_none() && self.list.is_some() {
+                let item = printable(&part.to_string()).into_owned();
+                wrong.get_or_insert(format!("a group in a status has no name, so it can't be checked: `{item:.200}`. Let [status] group point to a name that each has"));
+            }
+            if let Some(name) = name
                 && named.insert(name.clone(), part).is_some()
             {
                 wrong = Some(format!(
@@ -129,9 +134,12 @@ mod tests {
             (json!({"a": 1, "b": 2}), None)
         );
         assert_eq!(split(Some("/map"), None, &answer).0, answer["map"]);
-        assert_eq!(
-            split(Some("/lists/*/of/*"), Some("/id"), &answer),
-            (json!({"7": {"id": 7}, "8": {"id": 8}}), None)
+        let (named, wrong) = split(Some("/lists/*/of/*"), Some("/id"), &answer);
+        assert_eq!(named, json!({"7": {"id": 7}, "8": {"id": 8}}));
+        assert!(
+            wrong
+                .unwrap()
+                .contains("has no name, so it can't be checked: `{}`")
         );
         assert_eq!(split(Some("/none/*"), None, &answer), (json!({}), None));
         assert_eq!(split(None, Some("/id"), &answer).0, json!({"9": answer}));

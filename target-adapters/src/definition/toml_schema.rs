@@ -299,8 +299,9 @@ pub(super) struct Status {
     pub(super) leader: Option<Spanned<String>>,
     pub(super) term: Option<Spanned<String>>,
     pub(super) position: Option<Spanned<String>>,
+    pub(super) one_leader_a_term: Option<bool>,
     #[serde(default)]
-    pub(super) one_leader_a_term: bool,
+    pub(super) fixed_leader: bool,
     pub(super) election_log: Option<Text>,
     pub(super) candidate_log: Option<Text>,
     pub(super) vote_log: Option<Text>,
@@ -352,7 +353,7 @@ pub(super) struct Checksum {
     pub(super) position: Spanned<String>,
     pub(super) sum: Option<Spanned<String>>,
     #[serde(default)]
-    pub(super) atomic: bool,
+    pub(super) atomic: Option<bool>,
 }
 
 /// The administrative calls.

@@ -242,6 +242,9 @@ pub(super) struct StatusSpec {
     pub(super) position: Option<Pointer>,
     /// Whether two leaders in one term are a violation.
     pub(super) one_leader_a_term: bool,
+    /// Whether its logs count too. A line that looks like an election may be a follower's, so the default leaves them out.
+    pub(super) logs_one_leader_a_term: bool,
+    pub(super) has_fixed_leader: bool,
     pub(super) election_log: Option<String>,
     pub(super) candidate_log: Option<String>,
     pub(super) vote_log: Option<String>,
@@ -331,5 +334,5 @@ pub(super) struct ChecksumSpec {
     /// By default, the whole response.
     pub(super) sum: Option<Pointer>,
     /// Whether the node reads both in one step.
-    pub(super) is_atomic: bool,
+    pub(super) is_atomic: Option<bool>,
 }

@@ -35,6 +35,8 @@ impl Target for OwnStore {
     fn facts(&self) -> TargetFacts<'_> {
         let mut facts = TargetFacts::default();
         facts.reads_locally = true;
+        // No other node takes over from the first.
+        facts.has_majorities = false;
         facts
     }
 

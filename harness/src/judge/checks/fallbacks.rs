@@ -14,6 +14,29 @@ pub(super) fn faults(run: &Case<'_>) -> Option<CheckOutcome> {
     run.evidence.expected.faults.left_out.clone().map(Skipped)
 }
 
+pub(super) fn power_cuts(run: &Case<'_>) -> Option<CheckOutcome> {
+    let what = "power cuts, which a hunt or `--nemesis power-cut` makes";
+    run.evidence
+        .expected
+        .lacks_power_cut
+        .then(|| Skipped(what.into()))
+}
+
+pub(super) fn objects(run: &Case<'_>) -> Option<CheckOutcome> {
+    let others = Vec::from_iter(
+        run.evidence
+            .expected
+            .other_objects
+            .iter()
+            .map(|it| format!("[{it}]")),
+    );
+    let what = format!(
+        "the definition's {}, which a hunt or another --workload tests",
+        others.join(" and ")
+    );
+    (!others.is_empty()).then_some(Skipped(what))
+}
+
 /// A fault has aimed at a snapshot, and none was seen.
 pub(super) fn snapshots(
     &Case {

@@ -16,12 +16,8 @@ pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
             format!("`forbidden_logs` had nothing to read, since {empty} wrote nothing to standard output or error")
         });
         return Some(match run.evidence.logs.searched {
-            0 => {
-                CheckOutcome::Skipped("`forbidden_logs` was not checked, since no log is within reach".into())
-            }
-            logs => Held::new("no line matches `forbidden_logs`", "in", logs, "log")
-                .weakly(unseen)
-                .into(),
+            0 => CheckOutcome::Skipped("`forbidden_logs` had no log within reach".into()),
+            logs => Held::new("no line matches `forbidden_logs`", "in", logs, "log").unless_untested(unseen),
         });
     };
     let more = match others.len() {

@@ -8,7 +8,9 @@ mod failed_assertions;
 mod fallbacks;
 mod liveness;
 mod logged_errors;
+mod lost_writes;
 mod out_of_room;
+mod promised;
 pub(super) mod ran_as_planned;
 mod recovery;
 pub(super) mod stored_results;
@@ -62,6 +64,7 @@ const CHECKS: &[(CheckKind, Check)] = &[
     (CheckKind::Logs, logged_errors::check),
     (CheckKind::Processes, |run| run.measured.cluster.exits.clone()),
     (CheckKind::Recovery, recovery::check),
+    (CheckKind::Durability, lost_writes::check),
     (CheckKind::Answers, unfit_pointers::check),
     (CheckKind::Settle, work_settled::check),
     (CheckKind::Replicas, replicas),
@@ -99,6 +102,8 @@ const CHECKS: &[(CheckKind, Check)] = &[
     }),
     (CheckKind::Rate, fallbacks::rate),
     (CheckKind::Functions, fallbacks::functions),
+    (CheckKind::Objects, fallbacks::objects),
+    (CheckKind::Faults, fallbacks::power_cuts),
 ];
 
 /// The checks that rest only on what a run records while it goes on. A run with less than its whole evidence gets no others.
@@ -202,6 +207,12 @@ pub(super) fn decide(run: &Case<'_>) -> (Summary, Vec<Doubt>) {
     for (kind, check) in checks {
         check(run).into_iter().for_each(|it| results.add(*kind, it));
     }
+    for (kind, outcome) in run.measured.cluster.further.clone() {
+        results.add(kind, outcome);
+    }
+    if run.evidence.extent == Extent::Whole {
+        promised::add_untested(run, &mut results);
+    }
     for (kind, check) in CHECKS
         .iter()
         .filter(|it| is_partial && OF_RECORDS.contains(&it.0))
@@ -212,7 +223,6 @@ pub(super) fn decide(run: &Case<'_>) -> (Summary, Vec<Doubt>) {
     }
     let stored = &run.evidence.results;
     results.not_exercised.extend_from_slice(&stored.not_exercised);
-    results.weaknesses.extend_from_slice(&stored.weaknesses);
     let summary = Summary {
         snapshots_installed: run.evidence.nodes.snapshots_installed,
         ..run.evidence.run.clone().into()
@@ -220,6 +230,9 @@ pub(super) fn decide(run: &Case<'_>) -> (Summary, Vec<Doubt>) {
     let doubts = doubts::all(run);
     let summary = verdict::weigh(verdict::decide(summary, run.history, results), &doubts);
     let mut summary = verdict::weigh(stored_results::added(summary, &stored.checks), &[]);
+    if let Some(tested) = summary.tested.as_mut().filter(|_| !stored.weaknesses.is_empty()) {
+        (tested.weakly, tested.why) = (true, stored.weaknesses.clone());
+    }
     let facts = facts(run, &summary);
     summary.facts.extend(facts);
     (summary, doubts)

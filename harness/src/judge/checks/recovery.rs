@@ -42,6 +42,7 @@ pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
             .any(|event| event.value.phase == FaultPhase::Healed && event.time >= load.data_since)
         {
             true => "did not recover after all faults were healed",
+            false if recovery.is_replica_behind() => "left a replica behind without any fault",
             false => "stopped serving without any fault, and did not recover",
         };
         blame_clients(run, &why).map_or_else(|| Invalid(format!("the cluster {what}: {why}")), Undecided)
@@ -57,7 +58,10 @@ pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
             "the cluster had not recovered yet when the waiting ended: {why}"
         ))
     } else {
-        recovered(run).into()
+        let has_cold_keys = run.evidence.expected.has_cold_keys;
+        let unreadable =
+            has_cold_keys.then(|| unreadable_keys::find(run.history, recovery.final_reads_began));
+        recovered(run).unless_in_doubt(unreadable.flatten())
     })
 }
 
@@ -95,12 +99,6 @@ fn recovered(
     let unread = (!recovery.has_read_all).then(|| "not every final read was answered".to_owned());
     Held::new(text, "in", served.count() as u64, "successful operation")
         .skipping(unread.into_iter().chain(unfollowed))
-        .weakly(
-            expected
-                .has_cold_keys
-                .then(|| unreadable_keys::find(history, recovery.final_reads_began))
-                .flatten(),
-        )
 }
 
 /// Why a failure says nothing about the system, if the clients are as likely to be at fault. That is so if the same

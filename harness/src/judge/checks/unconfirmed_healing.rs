@@ -1,4 +1,4 @@
-//! A pass is weak if a fault may still be in force.
+//! There is no pass if a fault may still be in force.
 //!
 //! A probe often can't confirm a healing because another fault has struck meanwhile. That is harmless for links, processes, clocks and
 //! disks, which the recovery probes once more. For members and for the user's faults, only their own last probe can tell.
@@ -33,7 +33,7 @@ pub(super) fn check(
         .into_values()
         .find(|it| it.value.outcome != Some(FaultOutcome::Took))?;
     let (at, seen) = (clock(event.value.started, 1), printable(&event.value.evidence));
-    Some(CheckOutcome::Weak(format!(
+    Some(CheckOutcome::Undecided(format!(
         "the healing of `{}` at {at} was not confirmed ({seen})",
         event.f
     )))

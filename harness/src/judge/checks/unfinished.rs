@@ -6,7 +6,7 @@ use partita_stored_run::CheckOutcome;
 use super::Case;
 use crate::text::log_templates::readable;
 
-/// Why such a run can't have a plain pass.
+/// Why such a run can't pass.
 pub(crate) const DID_NOT_END: &str = "the run did not end, so its history is incomplete";
 
 pub(super) fn missing_work(_: &Case<'_>) -> Option<CheckOutcome> {

@@ -8,9 +8,14 @@ use super::Case;
 pub(super) fn check(&Case { evidence, .. }: &Case<'_>) -> Option<CheckOutcome> {
     let faults = evidence.expected.faults.of_disks.iter();
     let faults = Vec::from_iter(faults.map(|name| format!("`{name}`")));
-    (evidence.exits.has_no_data && !faults.is_empty()).then(|| {
-CheckOutcome::Undecided(format!(
-            "no node keeps a file in its data directory, so {} could harm none. Let the server keep its files in `{{data}}`; if it \
+    let what = match (evidence.exits.has_no_data, evidence.nodes.has_unchanged_data) {
+        (true, _) => "no node keeps a file in its data directory",
+        (false, true) => "the load has changed no file in any node's data directory",
+        (false, false) => return None,
+    };
+    (!faults.is_empty()).then(|| {
+        CheckOutcome::Undecided(format!(
+            "{what}, so {} could harm none. Let the server keep its files in `{{data}}`; if it \
              has none, leave out the faults of disks",
             faults.join(" and ")
         ))

@@ -87,10 +87,15 @@ pub(crate) fn check(
             note.get_or_insert(format!("whether a status may go back: {what}{cure}"));
         }
     }
+    // With `durable_term`, any fall has counted.
+    let forgotten = forgotten_term::find(record, history).filter(|_| !header.has_durable_term);
+    broken.extend(forgotten.map(|it| BrokenInvariant {
+        story: format!("the invariant `{}` is broken: {}.{harm}", it.name, it.story),
+        ..it
+    }));
     // The trace is in order already, and its times may be equal.
     broken.sort_by_key(|it| it.site.time);
     let broken = first_of_each(broken);
-    let forgotten = forgotten_term::find(record, history);
     let gaps = Vec::from_iter(
         note.into_iter()
             .chain((header.writes_trace && trace.is_none()).then(|| NO_TRACE.into())),
@@ -126,11 +131,6 @@ pub(crate) fn check(
             )
         }
         (None, None) => (!gaps.is_empty()).then(|| CheckOutcome::Skipped(gaps.join("; "))),
-    };
-    let outcome = match (outcome, forgotten) {
-        (Some(CheckOutcome::Held(held)), forgotten) => Some(held.weakly(forgotten).into()),
-        (None | Some(CheckOutcome::Skipped(_)), Some(forgotten)) => Some(CheckOutcome::Weak(forgotten)),
-        (outcome, _) => outcome,
     };
     (outcome, broken)
 }
@@ -209,12 +209,24 @@ fn told(
     }
 }
 
+/// What keeps a trace from passing, apart from its violations.
+pub(super) fn left_open(trace: &Trace) -> Option<CheckOutcome> {
+    let Trace { name, report, .. } = trace;
+    let doubt = trace.doubtful_step.clone().map(CheckOutcome::Unknown);
+    let unreadable = (report.malformed.as_ref())
+        .map(|(line, why)| format!("line {line} of `{name}` can't be read: {why}"));
+    let untraced = report.untraced.first().map(|it| {
+        format!("no line of the trace has `{it}` as its `n`, so that node could only be taken to agree to everything")
+    });
+    doubt.or(unreadable
+        .or(untraced)
+        .map(|it| CheckOutcome::Undecided(printable(&it).into())))
+}
+
 fn without_violation(trace: &Trace, mut gaps: Vec<String>) -> CheckOutcome {
     let Trace { name, report, .. } = trace;
-    if let Some((line, why)) = &report.malformed {
-        return CheckOutcome::Undecided(
-            printable(&format!("line {line} of `{name}` can't be read: {why}")).into(),
-        );
+    if let Some(open) = left_open(trace) {
+        return open;
     }
     let unchecked = report
         .unchecked
@@ -245,25 +257,16 @@ fn without_violation(trace: &Trace, mut gaps: Vec<String>) -> CheckOutcome {
             .iter()
             .map(|(line, why)| printable(&format!("line {line} of `{name}`, and any like it: {why}")).into()),
     );
-    let held = report
-        .checked
-        .iter()
-        .copied()
-        .filter(|&it| !trace.doubtful_steps.contains_key(it));
-    let untraced = report.untraced.first().map(|it| {
-        format!(
-            "no line of the trace has `{}` as its `n`, so that node was taken to agree to everything",
-            printable(it)
-        )
-    });
+    gaps.extend(report.unpaired_serve.map(|line| {
+        format!("the read that is served in line {line} of `{name}`, and any like it: its node has no `read` with that `id`")
+    }));
     Held::new(
-        format!("these invariants held: {}", Vec::from_iter(held).join(", ")),
+        format!("these invariants held: {}", report.checked.join(", ")),
         "in",
         report.events,
         "event",
     )
     .skipping(gaps)
-    .weakly(trace.doubtful_steps.values().cloned().chain(untraced))
     .into()
 }
 

@@ -14,8 +14,8 @@ enum Bug {
     Crashes,
 }
 
-/// The results of all checks of a cluster that has three terms. Its bug is on n3.
-fn judged(seed: u64, bug: Option<Bug>) -> Vec<String> {
+/// The record of a cluster that has three terms. Its bug is on n3.
+fn drawn(seed: u64, bug: Option<Bug>) -> (Header, Vec<(u8, Event)>) {
     let rng = &mut partita_generator::random(seed, "cluster");
     let [is_atomic, logs_others_wins, has_wrapper_script, has_disk_errors] = rng.random();
     let has = |it, node| bug == Some(it) && node == 3;
@@ -114,6 +114,15 @@ fn judged(seed: u64, bug: Option<Bug>) -> Vec<String> {
         has_atomic_checksums: is_atomic,
         ..Header::default()
     };
+    (header, events)
+}
+
+fn judged(seed: u64, bug: Option<Bug>) -> Vec<String> {
+    let (header, events) = drawn(seed, bug);
+    results(header, events)
+}
+
+fn results(header: Header, events: Vec<(u8, Event)>) -> Vec<String> {
     let checks = ClusterChecks::of(&NodeRecord::of_events(header, events), &History::default());
     [checks.leaders, checks.replicas, checks.members, checks.exits]
         .map(|it| it.unwrap().told())
@@ -126,16 +135,40 @@ fn no_correct_cluster_is_convicted_and_each_bug_is_told_by_its_own_check() {
     for seed in 0..100 {
         for told in judged(seed, None) {
             assert!(
-                told.starts_with("valid") || told.starts_with("weak: term 1 may"),
+                told.starts_with("valid") || told.starts_with("unknown: term 1 may"),
                 "{seed}: {told}"
             );
         }
         for (check, bug) in bugs.into_iter().enumerate() {
             let told = &judged(seed, Some(bug))[check];
             assert!(
-                told.starts_with("invalid") || told.starts_with("weak: n3 went on"),
+                told.starts_with("invalid") || told.starts_with("unknown: n3 went on"),
                 "{seed}, {bug:?}: {told}"
             );
+        }
+    }
+}
+
+#[test]
+fn a_bug_in_one_of_many_groups_gets_the_verdict_of_a_cluster_of_one() {
+    let verdicts =
+        |told: Vec<String>| Vec::from_iter(told.iter().map(|it| it.split(':').next().unwrap().to_owned()));
+    for seed in 0..40 {
+        let rng = &mut partita_generator::random(seed, "groups");
+        for bug in [
+            None,
+            Some(Bug::TwoLeaders),
+            Some(Bug::Diverges),
+            Some(Bug::KeepsOldMember),
+        ] {
+            let count = rng.random_range(2..12);
+            let flawed = rng.random_range(0..count);
+            let of_group = |group: u32| {
+                let events = drawn(seed, bug.filter(|_| group == flawed)).1.into_iter();
+                events.map(move |(node, event)| (node, event.in_group(&group.to_string())))
+            };
+            let many = results(drawn(seed, bug).0, (0..count).flat_map(of_group).collect());
+            assert_eq!(verdicts(many), verdicts(judged(seed, bug)), "{seed}, {bug:?}");
         }
     }
 }

@@ -48,8 +48,7 @@ pub(super) fn check(record: &NodeRecord, history: &History) -> Option<CheckOutco
             "watched node",
         )
         .with_note((excused > 0).then(|| format!("Faults explain {}", counted(excused, "exit"))))
-        .weakly(hidden)
-        .into(),
+        .unless_in_doubt(hidden),
         1 => CheckOutcome::Invalid(format!("a node ended by itself: {said}{cause}")),
         _ => CheckOutcome::Invalid(format!("nodes ended by themselves, {count} times: {said}{cause}")),
     })

@@ -1,7 +1,7 @@
 //! Finds a node that restarts with a lower term than one in which writes were committed.
 //!
 //! A status may show a term that is only in memory, and a node may rightly lose that. But it must have stored one in which the cluster has
-//! worked, or it can vote twice. No definition has promised that its `term` is of this kind, so the fall only makes a pass weak.
+//! worked, or it can vote twice.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -9,11 +9,14 @@ use std::ops::Range;
 use partita_history::{History, Outcome, clock, object};
 use partita_stored_run::groups::{if_named, preface};
 use partita_stored_run::node_record::{Event, NodeRecord};
+use partita_stored_run::{BrokenInvariant, Site};
 
 use crate::judge::rewinds::eras;
 
+const INVARIANT: &str = "rising-terms";
+
 /// Tells of the first such node.
-pub(crate) fn find(record: &NodeRecord, history: &History) -> Option<String> {
+pub(super) fn find(record: &NodeRecord, history: &History) -> Option<BrokenInvariant> {
     let header = &record.header;
     if !header.follows_statuses || header.may_forget_term {
         return None;
@@ -23,21 +26,31 @@ pub(crate) fn find(record: &NodeRecord, history: &History) -> Option<String> {
         .operations()
         .filter(|it| it.outcome == Outcome::Ok && is_write(it.f));
     let writes = Vec::from_iter(writes.filter_map(|it| Some(it.invoked.time..it.completed?.time)));
-    let fall = record.parts().find_map(|part| {
-        let of_era = |era: &NodeRecord| {
-            header
-                .nodes
-                .iter()
-                .find_map(|node| fall(era, node, &writes, &faulty_times(history, node)))
-        };
-        let fall = eras(&part).iter().find_map(|it| of_era(it))?;
-        Some(preface(&if_named(&part.header.group)) + &fall)
-    })?;
-    let advice = match header.has_definition && !header.has_durable_term {
-        true => "; under [status], durable_term = true makes that a violation, and false allows it",
+    let advice = match header.has_definition {
+        true => ". If a node need not store that `term`, write durable_term = false under [status]",
         false => "",
     };
-    Some(format!("{fall}{advice}"))
+    record.parts().find_map(|part| {
+        let of_node = |era: &NodeRecord, node: &String| {
+            Some((
+                node.clone(),
+                fall(era, node, &writes, &faulty_times(history, node))?,
+            ))
+        };
+        let (node, (time, what)) = eras(&part)
+            .iter()
+            .find_map(|era| header.nodes.iter().find_map(|it| of_node(era, it)))?;
+        let groups = if_named(&part.header.group);
+        Some(BrokenInvariant {
+            name: INVARIANT.into(),
+            story: format!("{}{what}{advice}", preface(&groups)),
+            lines: Vec::new(),
+            site: Site {
+                groups,
+                ..Site::new(Some(time), [node])
+            },
+        })
+    })
 }
 
 /// A fault may keep a node from storing its term, for example by holding up its disk.
@@ -49,7 +62,7 @@ fn faulty_times(history: &History, node: &String) -> Vec<Range<u64>> {
 }
 
 /// The writes are in the order in which they began.
-fn fall(era: &NodeRecord, node: &str, writes: &[Range<u64>], faulty: &[Range<u64>]) -> Option<String> {
+fn fall(era: &NodeRecord, node: &str, writes: &[Range<u64>], faulty: &[Range<u64>]) -> Option<(u64, String)> {
     let led = BTreeSet::from_iter(era.entries.iter().filter_map(|it| match &it.event {
         Event::Status(status) if status.role == "leader" => Some(status.term),
         _ => None,
@@ -69,9 +82,12 @@ fn fall(era: &NodeRecord, node: &str, writes: &[Range<u64>], faulty: &[Range<u64
             Event::Status(status) if (1..before_start).contains(&status.term) => {
                 // One answer may have overtaken another.
                 if let Some((time, to)) = suspected.replace((entry.time, status.term)) {
-                    return Some(format!(
-                        "at {} the term of {node} fell to {to} across a restart, although writes had been committed in term {before_start}",
-                        clock(time, 1)
+                    return Some((
+                        time,
+                        format!(
+                            "at {} the term of {node} fell to {to} across a restart, although writes had been committed in term {before_start}",
+                            clock(time, 1)
+                        ),
                     ));
                 }
             }
@@ -140,8 +156,8 @@ mod tests {
             .told();
         assert_eq!(
             told,
-            "weak: at 0.8 s the term of n1 fell to 3 across a restart, although writes had been committed in term 5; under [status], \
-             durable_term = true makes that a violation, and false allows it"
+            "invalid: the invariant `rising-terms` is broken: at 0.8 s the term of n1 fell to 3 across a restart, although writes had been \
+             committed in term 5. If a node need not store that `term`, write durable_term = false under [status]."
         );
     }
 

@@ -1,9 +1,11 @@
 //! Makes one result of those that a check has for each Raft group.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 
+use partita_checker::Verdict;
 use partita_history::counted;
-use partita_stored_run::CheckOutcome::{self, Held, Invalid, Missing, Skipped, Undecided, Unknown, Weak};
+use partita_stored_run::CheckOutcome::{self, Held, Invalid, Missing, Skipped, Undecided, Unknown};
 use partita_stored_run::Site;
 use partita_stored_run::groups::{if_named, likewise, named, preface};
 
@@ -15,10 +17,27 @@ pub(super) fn severity(outcome: &Option<CheckOutcome>) -> u8 {
     match outcome {
         Some(Invalid(_)) => 5,
         Some(Unknown(_)) => 4,
-        Some(Weak(_)) => 3,
-        Some(Held(it)) if it.has_observed() => 1 + u8::from(it.is_weak()),
+        Some(Undecided(_)) => 3,
+        Some(Held(it)) if it.has_observed() => 1,
         _ => 0,
     }
+}
+
+/// The verdict of each named group that has one.
+pub(super) fn verdicts(all: &[(String, Found)]) -> BTreeMap<String, Verdict> {
+    let named = all.iter().filter(|it| !it.0.is_empty() && severity(&it.1.0) > 0);
+    named
+        .filter_map(|(group, it)| Some((group.clone(), it.0.as_ref()?.judged()?.0)))
+        .collect()
+}
+
+/// What a violation in some groups would hide of the others: a sign of a bug, or a check that could not be made.
+pub(super) fn beside_violation(all: &[(String, Found)]) -> Option<CheckOutcome> {
+    all.iter().find(|it| matches!(it.1.0, Some(Invalid(_))))?;
+    let open = all
+        .iter()
+        .filter(|it| matches!(it.1.0, Some(Unknown(_) | Undecided(_))));
+    joined(open.cloned().collect()).0
 }
 
 /// The worst result, or the earliest of several violations. It names its group, and those that are like it.
@@ -87,7 +106,6 @@ pub(super) fn joined(mut all: Vec<(String, Found)>) -> Found {
         Unknown(why) => Unknown(told(why)),
         Undecided(why) => Undecided(told(why)),
         Skipped(why) => Skipped(told(why)),
-        Weak(why) => Weak(told(why)),
         Missing(work) => Missing(work),
     };
     (Some(outcome), site)
@@ -130,7 +148,10 @@ mod tests {
 
     #[test]
     fn a_group_that_shows_nothing_is_a_gap_of_the_pass() {
-        let idle = (Some(Undecided("none has applied anything".into())), None);
+        let idle = (
+            Some(partita_stored_run::Held::new("all agree", "in", 0, "list").into()),
+            None,
+        );
         let (outcome, _) = joined(vec![
             ("a".into(), idle),
             ("b".into(), held()),
@@ -144,7 +165,7 @@ mod tests {
         );
         assert_eq!(
             results.gaps[0].what,
-            "group a; in group a, none has applied anything"
+            "group a; in group a, nothing shows that all agree: there was no list"
         );
     }
 

@@ -148,12 +148,11 @@ fn outcome(tenures: &[Tenure<'_>], oddity: Option<String>) -> CheckOutcome {
     } else {
         "status sample"
     };
-    Held::new("no term had two leaders", "in", samples, unit)
+    let held = Held::new("no term had two leaders", "in", samples, unit)
         .and("in", logged.len() as u64, "logged election")
         .skipping(sampled.iter().any(|it| !logged.contains(it)).then(|| between.to_owned()))
-        .weakly(doubt.into_iter().chain(oddity))
-        .or_else("A sample counts only if it shows a leader and its term, and the next ones agree; `partita check-target` shows what the nodes report")
-        .into()
+        .or_else("A sample counts only if it shows a leader and its term, and the next ones agree; `partita check-target` shows what the nodes report");
+    doubt.map_or(held.unless_untested(oddity), CheckOutcome::Unknown)
 }
 
 #[cfg(test)]
@@ -268,7 +267,7 @@ mod tests {
             assert_eq!(swapped, quoted, "the sentence does not depend on who won first");
             let guessed = told([(1, won(3, true)), (2, won(3, true))]);
             let pattern = guessed
-                .strip_prefix("weak: ")
+                .strip_prefix("unknown: ")
                 .unwrap()
                 .rsplit('\'')
                 .nth(1)
@@ -290,14 +289,14 @@ mod tests {
             is_timed: true,
         };
         assert!(told([(1, logs("n1 has won")), (2, logs("stepping down"))]).starts_with("valid"));
-        assert!(told([(1, logs("n1 has won")), (2, logs("n2 has won"))]).starts_with("weak"));
+        assert!(told([(1, logs("n1 has won")), (2, logs("n2 has won"))]).starts_with("unknown"));
     }
 
     #[test]
-    fn a_term_that_falls_or_always_rises_makes_the_pass_weak() {
+    fn a_term_that_falls_or_always_rises_leaves_the_promise_untested() {
         let of_n1 = |parts: &[Vec<Event>]| told(parts.concat().into_iter().map(|it| (1, it)));
         let steady = |term| vec![leads(term); 12];
-        assert!(of_n1(&[steady(7), steady(2)]).starts_with("weak: the term of n1 fell from 7 to 2"));
+        assert!(of_n1(&[steady(7), steady(2)]).starts_with("not exercised: the term of n1 fell from 7 to 2"));
         assert!(of_n1(&[steady(7), vec![Event::Started {}], steady(2)]).starts_with("valid"));
         assert!(of_n1(&[steady(1), (2..30).map(leads).collect()]).contains("check that `term`"));
     }

@@ -53,14 +53,14 @@ pub(crate) fn compare(nodes: &[String], first: &[Vec<String>], last: &[Vec<Strin
         ));
     }
     let unknown = last.iter().flatten().find(|it| !nodes.contains(it));
-    Held::new("all nodes list the same members", "in", last.len() as u64, "list")
-        .weakly(unknown.map(|it| {
+    Held::new("all nodes list the same members", "in", last.len() as u64, "list").unless_in_doubt(
+        unknown.map(|it| {
             format!(
                 "all nodes list a member that is none of them: `{}`",
                 printable(it)
             )
-        }))
-        .into()
+        }),
+    )
 }
 
 fn described(nodes: &[String], lists: &[Vec<String>]) -> String {
@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_too_many_allows_no_plain_pass() {
+    fn a_member_too_many_allows_no_pass() {
         let right = ["n1 n2"; 2];
         for (first, last, expected) in [
             (right, right, "valid: all nodes list the same members, in 2 lists"),
@@ -95,7 +95,7 @@ mod tests {
             (
                 right,
                 ["7f n1 n2"; 2],
-                "weak: all nodes list a member that is none of them: `7f`",
+                "unknown: all nodes list a member that is none of them: `7f`",
             ),
             (["n1 n1 n2 n2"; 2], ["n1 n1 n2 n2"; 2], "valid"),
             (["n1 n2", "n1 n2 n2"], ["n1 n2", "n1 n2 n2"], "skipped"),

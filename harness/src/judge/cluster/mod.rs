@@ -5,7 +5,7 @@ pub(crate) mod consensus;
 #[cfg(test)]
 mod drawn_tests;
 mod exits;
-pub(crate) mod forgotten_term;
+mod forgotten_term;
 pub(crate) mod groups;
 mod leaders;
 pub(crate) mod members;
@@ -18,7 +18,7 @@ mod restored_state;
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use partita_checker::Analysis;
+use partita_checker::{Analysis, Verdict};
 use partita_history::History;
 use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::{BrokenInvariant, CheckKind, CheckOutcome, ReachedGroups, Site, Traced};
@@ -32,7 +32,6 @@ use super::trace_file::Trace;
 pub(crate) struct ClusterChecks {
     pub(crate) consensus: Option<CheckOutcome>,
     pub(crate) broken_invariants: Vec<BrokenInvariant>,
-    pub(crate) doubtful_steps: BTreeMap<String, String>,
     pub(crate) exits: Option<CheckOutcome>,
     pub(crate) leaders: Option<CheckOutcome>,
     pub(crate) members: Option<CheckOutcome>,
@@ -42,6 +41,11 @@ pub(crate) struct ClusterChecks {
     pub(crate) sites: Vec<(CheckKind, Site)>,
     pub(crate) traced: Option<Traced>,
     pub(crate) groups: ReachedGroups,
+    pub(crate) by_group: BTreeMap<String, BTreeMap<String, Verdict>>,
+    /// What a check has left open beside its violation. It still counts if that is suppressed.
+    pub(crate) further: Vec<(CheckKind, CheckOutcome)>,
+    /// The checks that the record's header promises.
+    pub(crate) promised: Vec<CheckKind>,
 }
 
 impl ClusterChecks {
@@ -53,7 +57,7 @@ impl ClusterChecks {
             let of_replicas = eras.iter().map(|it| replicas::check(it, history));
             let of_leaders = eras.iter().map(|it| (leaders::check(it), leaders::site(it)));
             let own = [
-                of_replicas.max_by_key(|it| severity(&it.0).max(2)),
+                of_replicas.max_by_key(|it| severity(&it.0).max(3)),
                 of_leaders.max_by_key(|it| severity(&it.0)),
                 Some((members::check(&part), None)),
             ];
@@ -62,6 +66,17 @@ impl ClusterChecks {
             }
             groups.note(&part);
         }
+        let kinds = [CheckKind::Replicas, CheckKind::Leaders, CheckKind::Members];
+        let of_kinds = || kinds.into_iter().zip(&found);
+        let by_group = of_kinds().map(|(kind, it)| (kind.name().to_owned(), groups::verdicts(it)));
+        let by_group = by_group.filter(|it| !it.1.is_empty()).collect();
+        let further = of_kinds()
+            .filter_map(|(kind, it)| Some((kind, groups::beside_violation(it)?)))
+            .collect();
+        let promised = [
+            (CheckKind::Processes, record.header.sees_exits == Some(true)),
+            (CheckKind::Leaders, record.header.one_leader_by_status),
+        ];
         let [
             (replicas, of_replicas),
             (leaders, of_leaders),
@@ -80,6 +95,9 @@ impl ClusterChecks {
             restored_state,
             members,
             groups,
+            by_group,
+            further,
+            promised: promised.into_iter().filter(|it| it.1).map(|it| it.0).collect(),
             replicas,
             sites: sites
                 .into_iter()
@@ -102,12 +120,17 @@ impl ClusterChecks {
     ) -> anyhow::Result<ClusterChecks> {
         let trace = Trace::of_run(run)?;
         let (consensus, broken_invariants) = consensus::check(record, history, trace.as_ref(), of_history);
+        let mut checks = ClusterChecks::of(record, history);
+        let open = trace
+            .as_ref()
+            .filter(|_| !broken_invariants.is_empty())
+            .and_then(consensus::left_open);
+        checks.further.extend(open.map(|it| (CheckKind::Consensus, it)));
         Ok(ClusterChecks {
             consensus,
             broken_invariants,
-            traced: trace.as_ref().map(|it| it.traced),
-            doubtful_steps: trace.map(|it| it.doubtful_steps).unwrap_or_default(),
-            ..ClusterChecks::of(record, history)
+            traced: trace.map(|it| it.traced),
+            ..checks
         })
     }
 }

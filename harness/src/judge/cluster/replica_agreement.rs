@@ -65,9 +65,7 @@ pub(crate) fn compare(names: &[String], sums: &[Result<Checksum, String>], kind:
     {
         let claim = same_state(nodes, *position);
         return match position {
-            0 => CheckOutcome::Undecided(
-                "the nodes could not be compared, because none has applied anything".into(),
-            ),
+            0 => Held::new("the replicas agree", "in", 0, "applied entry").into(),
             _ => Held::new(claim, &format!("by {kind} from"), nodes as u64, "node").into(),
         };
     }

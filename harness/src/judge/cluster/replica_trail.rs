@@ -71,6 +71,12 @@ impl Compared {
 
 #[derive(Clone, Debug, Default)]
 struct Pair {
+    /// How often their checksums have agreed, and how often they have differed.
+    agreed: u64,
+    differed: u64,
+    /// How often they have just differed in a row, and the first of those times.
+    streak: Option<(u64, Compared)>,
+    longest_streak: Option<(u64, Compared)>,
     same: Option<Compared>,
     different: Option<Compared>,
 }
@@ -131,11 +137,17 @@ impl ReplicaTrail {
             let pair = self.pairs.entry(both.map(|it| it.0.to_owned())).or_default();
             self.comparisons += 1;
             if its != sum {
+                let streak = pair.streak.get_or_insert((0, compared));
+                (streak.0, pair.differed) = (streak.0 + 1, pair.differed + 1);
+                if pair.longest_streak.is_none_or(|it| it.0 < streak.0) {
+                    pair.longest_streak = Some(*streak);
+                }
                 pair.different.get_or_insert(compared);
                 self.first
                     .get_or_insert_with(|| (both.map(|it| it.0.to_owned()), compared));
                 continue;
             }
+            (pair.streak, pair.agreed) = (None, pair.agreed + 1);
             // A node that replays its log agrees again at old positions, which mends nothing.
             pair.different.take_if(|it| it.position <= position);
             if pair.same.is_none_or(|it| it.position <= position) {
@@ -147,6 +159,24 @@ impl ReplicaTrail {
         if sums.len() > REMEMBERED {
             sums.pop_first();
         }
+    }
+
+    /// Tells of two nodes whose checksums have differed for a while, although they nearly always agree. A checksum that is not read in
+    /// one step with its position differs now and then, or all the time.
+    pub(crate) fn lasting_difference(&self) -> Option<String> {
+        const STREAK_MIN: u64 = 8;
+        const AGREED_PER_SLIP: u64 = 10;
+        self.pairs.iter().find_map(|([one, other], pair)| {
+            let (count, first) = pair.longest_streak?;
+            (count >= STREAK_MIN && pair.agreed >= AGREED_PER_SLIP * (1 + pair.differed - count)).then(|| {
+                format!(
+                    "{one} and {other} had different checksums at the same position {count} times in a row, from position {} on. If a \
+                     node reads its sum and its position in one step, that is a violation: write atomic = true under [checksum], and \
+                     otherwise false",
+                    first.position
+                )
+            })
+        })
     }
 
     /// The first two nodes that ever differed, in words and as data.

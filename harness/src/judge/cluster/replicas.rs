@@ -54,6 +54,12 @@ pub(super) fn check(record: &NodeRecord, history: &History) -> (Option<CheckOutc
         );
     let (by_contents, item) = by_contents(record, &trail).unzip();
     let outcome = replica_agreement::together(in_load.map(Invalid).or(in_the_end), by_contents);
+    let outcome = match outcome {
+        Some(Held(held)) if header.may_have_atomic_checksums => {
+            Some(held.unless_in_doubt(trail.lasting_difference()))
+        }
+        other => other,
+    };
     let mut item = item.flatten();
     // The contents are read only in the end, and checksums may have differed long before.
     if let (Some(Divergence::Item { seen, .. }), Some(Divergence::Sums { different, .. })) =

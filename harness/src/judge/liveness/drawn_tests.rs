@@ -149,6 +149,7 @@ impl Drawn {
                         ended,
                         node,
                         Event::Probe {
+                            key: None,
                             began: now * MS,
                             outcome,
                         },
@@ -204,7 +205,7 @@ fn a_correct_cluster_passes_with_probes_and_is_not_convicted_without() {
 }
 
 #[test]
-fn no_broken_cluster_passes_plainly_whatever_its_clients_do() {
+fn no_broken_cluster_passes_whatever_its_clients_do() {
     let bugs = [Bug::RefusesWrites, Bug::SwallowsWrites, Bug::FollowerDeadlocks];
     for (seed, bug) in (0..300).zip(bugs.into_iter().cycle()) {
         let cluster = Drawn::new(seed, Some(bug));
@@ -212,7 +213,7 @@ fn no_broken_cluster_passes_plainly_whatever_its_clients_do() {
         let (told, expected) = match bug {
             Bug::FollowerDeadlocks => (progress, "invalid"),
             // From outside, that is just like a slow cluster.
-            Bug::SwallowsWrites if cluster.logs_reads => (outage, "weak"),
+            Bug::SwallowsWrites if cluster.logs_reads => (outage, "unknown"),
             _ => (outage, "invalid"),
         };
         assert!(told.starts_with(expected), "{cluster:?}: {told}");
@@ -234,5 +235,5 @@ fn probes_that_are_served_do_not_hide_an_outage_of_the_workload() {
         ..cluster(Some(Bug::RefusesWrites))
     };
     let [outage, _] = refused.judged_with(&cluster(None).record(true));
-    assert!(outage.starts_with("weak: probes were served, but"), "{outage}");
+    assert!(outage.starts_with("unknown: probes were served, but"), "{outage}");
 }

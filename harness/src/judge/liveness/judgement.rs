@@ -3,19 +3,21 @@
 use std::ops::Range;
 
 use partita_history::clock;
-use partita_stored_run::CheckOutcome::{self, Invalid, Skipped, Weak};
+use partita_stored_run::CheckOutcome::{self, Invalid, Skipped, Unknown};
 use partita_stored_run::{CheckKind, DEPOSITIONS, Held, LONG_OUTAGE, OUTAGE, STANDSTILL, Site};
 
 use partita_stored_run::evidence::USUAL_LIMIT;
 
 use super::words::Words;
-use super::{DEPOSITIONS_MAX, Depositions, Liveness, Outage, Standstill, outages};
+use super::{DEPOSITIONS_MAX, Depositions, Liveness, Outage, SECOND, Standstill, outages};
 
 const PROMISE: &str = "pass `--max-outage 3s`, or write `max_outage = \"3s\"` under [run] in a definition";
 const PROMISE_OF_LEADER: &str =
     "write `stable_leader = true` under [run] in a definition, or pass `--max-outage 3s` for etcd or raft";
-const PROMISE_OF_KEYS: &str =
-    "write `max_outage_per_key = true` beside `max_outage` under [run] in a definition";
+/// Without a promise, a run does not pass if its cluster has stood still for this long before any fault.
+const GENEROUS_LIMIT: u64 = 10 * SECOND;
+/// Or for this long without its leader, if no other node has ever led. That is time for several elections.
+const FAILOVER_LIMIT: u64 = 5 * SECOND;
 const UNPROBED: &str =
     "outages while the workload sent no write, since Partita could make no writes of its own";
 
@@ -40,12 +42,47 @@ impl Liveness {
         self.depositions.as_ref().filter(|it| it.count > DEPOSITIONS_MAX)
     }
 
+    /// An outage that breaks no promise, but during which the run can't have tested what it seems to.
+    fn without_promise(&self) -> Option<CheckOutcome> {
+        let (conditions, recovery_limit) = (&self.conditions, self.conditions.recovery_limit?);
+        let is_too_long = |it: &&Outage| {
+            let follows_fault = conditions
+                .impairments_during(&(0..it.period.during.end))
+                .next()
+                .is_some();
+            it.length > GENEROUS_LIMIT.max(if follows_fault { recovery_limit } else { 0 })
+        };
+        let too_long = self.outages.iter().find(is_too_long).map(|it| {
+            format!(
+                "{}. If that is allowed, promise a longer --max-outage, and otherwise a shorter one",
+                Words(conditions).outage(it)
+            )
+        });
+        self.without_failover().or(too_long).map(CheckOutcome::Undecided)
+    }
+
+    /// Tells of a leader that was away for long, and that nobody has replaced then or at any other time.
+    fn without_failover(&self) -> Option<String> {
+        let leader = self
+            .only_leader
+            .filter(|_| self.conditions.recovery_limit.is_some())?;
+        let is_away = |it: &&Outage| it.length > FAILOVER_LIMIT && !it.period.nodes.contains(&leader);
+        Some(format!(
+            "no node but {} has ever led, so no failover was tested: {}. If an election takes longer, raise --time-limit. If the \
+             leader is never replaced, a definition says so with fixed_leader = true under [status]",
+            self.conditions.nodes[leader],
+            Words(&self.conditions).outage(self.outages.iter().find(is_away)?)
+        ))
+    }
+
     /// The results of the checks that were promised.
     pub(crate) fn checks(&self) -> Vec<(CheckKind, CheckOutcome)> {
         let mut checks = Vec::new();
         if let Some(limit) = self.conditions.max_outage {
             checks.push((CheckKind::Outage, self.check_outages(limit)));
             checks.push((CheckKind::ReplicaProgress, self.check_replicas(limit)));
+        } else {
+            checks.extend(self.without_promise().map(|it| (CheckKind::Outage, it)));
         }
         checks.extend(
             self.conditions
@@ -69,10 +106,7 @@ impl Liveness {
                 )
             };
         let limit = self.conditions.max_outage;
-        let of_key = self
-            .key_outages
-            .first()
-            .filter(|_| self.conditions.max_outage_per_key);
+        let of_key = self.key_outages.first();
         let outage = limit.and_then(|it| self.outage_beyond(it).or(of_key.map(|it| &it.1)));
         let standstill = limit.and_then(|it| self.standstill_beyond(it));
         let depositions = self.many_depositions().filter(|_| self.conditions.stable_leader);
@@ -113,11 +147,9 @@ impl Liveness {
                 Words(conditions).outage(outage)
             ));
         }
-        let of_keys = self.told_of_keys();
-        if let Some(told) = of_keys.as_ref().filter(|_| conditions.max_outage_per_key) {
+        if let Some(told) = self.told_of_keys() {
             return Invalid(format!("{told}. The promise is {most} for each key"));
         }
-        let of_keys = of_keys.map(|it| format!("{it}. To make that a violation, {PROMISE_OF_KEYS}"));
         let starved = conditions.until - conditions.unstarved(&(0..conditions.until));
         let starved = (starved >= limit).then(|| {
             format!(
@@ -132,8 +164,12 @@ impl Liveness {
                 Words(conditions).outage(it)
             )
         });
+        let of_keys = Words(conditions).key_outages(&self.unproved_key_outages);
+        let of_keys = of_keys.map(|it| {
+            format!("{it}. That may have broken the promise, but the key was asked too rarely to prove it")
+        });
         match self.longest_outage().filter(|it| it.length > limit) {
-            Some(it) => Weak(format!(
+            Some(it) => Unknown(format!(
                 "an outage of {} may have broken the promise, but {}",
                 clock(it.length, 1),
                 match it.may_be_slowness {
@@ -143,6 +179,7 @@ impl Liveness {
                         "the healthy nodes were asked too rarely. Keep --operation-timeout below half the promise",
                 }
             )),
+            None if let Some(why) = self.without_failover() => CheckOutcome::Undecided(why),
             None if self.writes == 0 => Skipped(
                 starved.unwrap_or("outages, since no write was sent while a majority was healthy".into()),
             ),
@@ -152,10 +189,13 @@ impl Liveness {
                 self.writes,
                 "write",
             )
-            .weakly(of_workload.or(of_keys))
             .skipping(starved)
+            .skipping(
+                (!conditions.max_outage_per_key)
+                    .then(|| "outages of single keys, which are allowed".to_owned()),
+            )
             .skipping((!self.has_probes).then(|| UNPROBED.to_owned()))
-            .into(),
+            .unless_in_doubt(of_workload.or(of_keys)),
         }
     }
 
@@ -203,16 +243,7 @@ impl Liveness {
             .and_then(|it| self.outage_beyond(it))
             .map(|it| advise(Words(conditions).outage(it), PROMISE));
         let of_keys = limit.and(self.told_of_keys());
-        let outage = outage.or(of_keys.map(|it| {
-            advise(
-                it,
-                if conditions.max_outage_per_key {
-                    PROMISE
-                } else {
-                    PROMISE_OF_KEYS
-                },
-            )
-        }));
+        let outage = outage.or(of_keys.map(|it| advise(it, PROMISE)));
         let standstill = limit
             .and_then(|it| self.standstill_beyond(it))
             .map(|it| advise(Words(conditions).standstill(it), PROMISE));
@@ -220,7 +251,7 @@ impl Liveness {
         let depositions = depositions.map(|it| advise(Words(conditions).depositions(it), PROMISE_OF_LEADER));
         let facts = [
             (OUTAGE, Some(longest)),
-            (LONG_OUTAGE, outage),
+            (LONG_OUTAGE, outage.filter(|_| self.without_promise().is_none())),
             (STANDSTILL, standstill),
             (DEPOSITIONS, depositions),
         ];

@@ -40,6 +40,10 @@ pub(crate) struct Liveness {
     outage_of_workload: Option<Outage>,
     /// The worst of each subject that has one beyond the limit, the longest first.
     key_outages: Vec<(Subject, Outage)>,
+    /// The same for those that are not proved.
+    unproved_key_outages: Vec<(Subject, Outage)>,
+    /// The node that has led, if no other has.
+    only_leader: Option<usize>,
     depositions: Option<Depositions>,
     standstill: Option<Standstill>,
     /// How much of each kind of evidence there was while some majority was healthy.
@@ -106,15 +110,27 @@ impl Liveness {
         let writes = Requests::writes(&conditions, history, record);
         let of_workload =
             (writes.has_probes).then(|| Requests::writes(&conditions, history, &NodeRecord::default()));
-        let by_key = Requests::by_key(&conditions, history, record).into_iter();
-        let mut key_outages =
-            Vec::from_iter(by_key.filter_map(|(subject, all)| Some((subject, worst(&all)?))));
-        key_outages.retain(|it| it.1.certain > conditions.limit());
+        let (mut key_outages, mut unproved_key_outages) = (Vec::new(), Vec::new());
+        let by_key = (conditions.max_outage_per_key).then(|| Requests::by_key(&conditions, history, record));
+        for (subject, requests) in by_key.into_iter().flatten() {
+            let limit = conditions.limit();
+            match outages(&requests)
+                .into_iter()
+                .max_by_key(|it| (it.certain > limit, it.likely))
+            {
+                Some(it) if it.certain > limit => key_outages.push((subject, it)),
+                Some(it) if it.likely > limit => unproved_key_outages.push((subject, it)),
+                _ => {}
+            }
+        }
         key_outages.sort_by_key(|it| Reverse(it.1.length));
+        let leaders = Vec::from_iter((0..conditions.nodes.len()).filter(|&it| statuses.has_led(it)));
         Liveness {
             outages: outages(&writes),
             outage_of_workload: of_workload.and_then(|it| worst(&it)),
             key_outages,
+            unproved_key_outages,
+            only_leader: leaders.first().copied().filter(|_| leaders.len() == 1),
             depositions: depositions.first().map(|it| Depositions {
                 groups: deposed.collect(),
                 ..it.clone()

@@ -19,6 +19,8 @@ use super::{Period, SECOND, Statuses, within};
 pub(super) const SHORTEST: u64 = SECOND / 5;
 /// Clients that wait in reads send no write. After so many timeouts without one, nobody knows whether the outage went on.
 const SILENT_TIMEOUTS: u64 = 3;
+/// Fewer requests may all have gone to followers by chance.
+const LIKELY_REQUESTS: usize = 10;
 
 #[derive(Clone, Debug)]
 pub(super) struct Outage {
@@ -27,6 +29,8 @@ pub(super) struct Outage {
     pub(super) length: u64,
     /// The longest part of that in which each healthy node that might have served was asked in vain again and again.
     pub(super) certain: u64,
+    /// The longest part in which some healthy node was asked in vain again and again.
+    pub(super) likely: u64,
     /// Whether writes that were given up may have succeeded.
     pub(super) may_be_slowness: bool,
     /// The node that the healthy nodes took for the leader throughout.
@@ -83,7 +87,7 @@ impl<'a> Requests<'a> {
             |it: &Operation<'_>| !object::signature(it.f).is_read_only && !is_refused_comparison(it);
         let all = of_history(conditions, history).filter(|it| is_write(&it.0));
         let probes = record.entries.iter().filter_map(|entry| match &entry.event {
-            Event::Probe { began, outcome } => Some(probe(conditions, entry, *began, outcome)),
+            Event::Probe { began, outcome, .. } => Some(probe(conditions, entry, *began, outcome)),
             _ => None,
         });
         let probes = Vec::from_iter(probes);
@@ -113,7 +117,28 @@ impl<'a> Requests<'a> {
                 all.entry((key, is_read)).or_default()[0].push(request);
             }
         }
+        let is_served = |it: &Entry| {
+            matches!(
+                it.event,
+                Event::Probe {
+                    outcome: ProbeOutcome::Ok {},
+                    ..
+                }
+            )
+        };
+        let takes_probes = record.entries.iter().any(is_served);
         for entry in &record.entries {
+            if let (
+                Event::Probe {
+                    key: Some(key),
+                    began,
+                    outcome,
+                },
+                true,
+            ) = (&entry.event, takes_probes)
+            {
+                all.entry((key, false)).or_default()[1].push(probe(conditions, entry, *began, outcome));
+            }
             if let Event::ReadProbe { key, began, outcome } = &entry.event {
                 all.entry((key, true)).or_default()[1].push(Request {
                     // It has had all of the promised time, and leaves nothing in the log.
@@ -201,7 +226,17 @@ impl<'a> Requests<'a> {
                 .map(|it| it.during.start)
         };
         let mut certain = Vec::from_iter(between(time.clone(), commits.iter().copied()));
-        certain = overlap(&certain, &self.covered(period.nodes.iter().flat_map(asked)));
+        let in_vain = Vec::from_iter(period.nodes.iter().flat_map(asked));
+        let (is_often, covered) = (
+            in_vain.len() >= LIKELY_REQUESTS,
+            self.covered(in_vain.into_iter()),
+        );
+        let likely = covered
+            .iter()
+            .filter(|_| is_often)
+            .map(|it| self.conditions.unstarved(it));
+        let likely = likely.max().unwrap_or(0);
+        certain = overlap(&certain, &covered);
         // Followers need not pass requests on, so whoever may have led must have been asked itself.
         for node in &period.nodes {
             certain = overlap(
@@ -216,6 +251,7 @@ impl<'a> Requests<'a> {
                 .map(|it| self.conditions.unstarved(it))
                 .max()
                 .unwrap_or(0),
+            likely,
             may_be_slowness: !commits.is_empty(),
             leader: statuses.lasting_leader(&outage),
             period: outage,

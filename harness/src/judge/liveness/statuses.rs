@@ -120,6 +120,10 @@ impl<'a> Statuses<'a> {
             .map_or(u64::MAX, |it| it.time)
     }
 
+    pub(super) fn has_led(&self, node: usize) -> bool {
+        self.of(node, &(0..u64::MAX)).iter().any(leads)
+    }
+
     /// Whether the node answered in a time, and not only as a follower.
     pub(super) fn may_have_led(&self, node: usize, time: &Range<u64>) -> bool {
         self.of(node, time).len() > self.following(node, time).count()

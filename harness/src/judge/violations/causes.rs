@@ -7,7 +7,7 @@ use partita_stored_run::CheckKind;
 
 use self::Effects::{Anything, Only};
 use crate::triage::known::Suppression;
-use crate::triage::signature::{HISTORY, Signature};
+use crate::triage::signature::{HISTORY, LOST, STALE, Signature};
 
 enum Effects {
     Only(&'static [&'static [&'static str]]),
@@ -30,7 +30,7 @@ const TWO_LEADERS: &[&str] = &["one-leader", "leaders"];
 const WRONG_QUORUM: &[&str] = &["one-vote", "leader-needs-quorum", "commit-needs-quorum"];
 
 /// A read changes no state, so only clients can see more of it.
-const WRONG_READ: &[&str] = &["lost-or-stale"];
+const WRONG_READ: &[&str] = &[STALE];
 
 /// Each is named by its [`kind`]. One without a row causes nothing. Among those are the wrong steps that change no state, which some
 /// libraries take in every run.
@@ -53,7 +53,9 @@ const TABLE: &[(&[&str], Effects)] = &[
     ),
     (&["rising-commits"], Only(&[&["applied-in-order", "invariants"]])),
     (&["read-up-to-date", "lease-kept"], Only(&[WRONG_READ])),
-    (&[AMNESIA], Only(&[&["lost-or-stale"]])),
+    (&[AMNESIA, "durability"], Only(&[&[LOST, STALE]])),
+    // Whoever reads a key whose write was lost gets an older value.
+    (&[LOST], Only(&[&[STALE]])),
     (
         &[
             "one-leader",
@@ -88,6 +90,10 @@ fn effects(kind: &str) -> Option<&'static Effects> {
     TABLE.iter().find(|it| it.0.contains(&kind)).map(|it| &it.1)
 }
 
+pub(super) fn has_effects(kind: &str) -> bool {
+    effects(kind).is_some()
+}
+
 pub(super) fn can_cause(cause: &str, effect: &str) -> bool {
     match effects(cause) {
         Some(Anything) => true,
@@ -108,6 +114,13 @@ pub(crate) fn may_go_past(known: &[Suppression], invariant: &str) -> bool {
 }
 
 impl Suppression {
+    /// Whether it may excuse a wrong answer, which would otherwise end a run before its final reads.
+    pub(crate) fn excuses_answers(&self) -> bool {
+        let is_of_reads =
+            self.family.is_empty() || can_cause(&self.family, STALE) && !can_cause(&self.family, LOST);
+        self.check == HISTORY && self.trigger.is_none() || self.is_of_trace() && is_of_reads
+    }
+
     /// Whether it can match a broken invariant of a trace.
     pub(crate) fn is_of_trace(&self) -> bool {
         self.check == CheckKind::Consensus.name() || self.check.is_empty() && effects(&self.family).is_some()

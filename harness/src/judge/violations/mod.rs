@@ -3,6 +3,7 @@
 
 pub(crate) mod causes;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 
 use partita_checker::{Analysis, Anomaly, Verdict};
@@ -96,28 +97,39 @@ pub(super) fn listed(evidence: &Evidence, summary: &Summary) -> Vec<Listed> {
 fn link(all: &mut [Violation], stored: &Stored<'_>) {
     let has_no_data = stored.evidence.exits.has_no_data;
     let is_crash = |it: &Violation| it.signature.kind() == CheckKind::Processes;
-    let can_cause = |cause: &Violation, effect: &Violation| {
-        let kind = match cause.signature.check.as_str() {
-            // A script may give its anomalies any name.
-            HISTORY => HISTORY,
-            _ if is_crash(cause) && has_no_data => causes::AMNESIA,
-            _ => causes::kind(&cause.signature),
-        };
-        causes::can_cause(kind, causes::kind(&effect.signature))
+    let kind = |cause: &Violation| match cause.signature.check.as_str() {
+        // A script may give its anomalies any name.
+        HISTORY if !cause.signature.is_lost_or_stale() => HISTORY.to_owned(),
+        _ if is_crash(cause) && has_no_data => causes::AMNESIA.to_owned(),
+        _ => causes::kind(&cause.signature).to_owned(),
     };
-    let finding = |all: &[Violation], at: usize| {
-        let first = all.iter().position(|it| it.signature == all[at].signature);
-        all[at].follows.or(first)
-    };
+    // By signature: the position of its first violation.
+    let mut firsts = BTreeMap::new();
+    // Those that can cause anything at all, each with its kind and the position of its finding.
+    let mut causes = Vec::<(usize, String, usize)>::new();
     for at in 0..all.len() {
-        let (earlier, it) = (&all[..at], &all[at]);
-        all[at].follows = match earlier.iter().find(|other| other.signature == it.signature) {
-            Some(alike) => alike.follows,
-            None => earlier
-                .iter()
-                .rposition(|cause| can_cause(cause, it))
-                .and_then(|cause| finding(all, cause)),
+        let first = *firsts.entry(all[at].signature.clone()).or_insert(at);
+        let effect = &all[at];
+        let can_cause =
+            |it: &&(usize, String, usize)| causes::can_cause(&it.1, causes::kind(&effect.signature));
+        // What is not known to be of some groups may be of any.
+        let is_in = |it: &(usize, String, usize), group| {
+            all[it.0].site.groups.is_empty() || all[it.0].site.groups.contains(group)
         };
+        let possible = Vec::from_iter(causes.iter().filter(can_cause));
+        let is_explained =
+            (effect.site.groups.iter()).all(|group| possible.iter().any(|it| is_in(it, group)));
+        let latest = possible
+            .iter()
+            .rfind(|it| effect.site.groups.first().is_none_or(|group| is_in(it, group)));
+        all[at].follows = match first < at {
+            true => all[first].follows,
+            false => latest.filter(|_| is_explained).map(|it| it.2),
+        };
+        let kind = kind(&all[at]);
+        if causes::has_effects(&kind) {
+            causes.push((at, kind, all[at].follows.unwrap_or(first)));
+        }
     }
     // A node that has crashed does not recover either. But the checks of liveness leave that node out, and others may stay behind.
     let mut failed = stored
@@ -127,7 +139,10 @@ fn link(all: &mut [Violation], stored: &Stored<'_>) {
         .filter(|it| it.verdict == Verdict::Invalid);
     if failed.any(|it| CheckKind::of(it) == CheckKind::Processes) {
         let is_end = |it: &Violation| is_crash(it) || it.signature.kind() == CheckKind::Logs;
-        let crash = all.iter().position(is_end).and_then(|at| finding(all, at));
+        let crash = all
+            .iter()
+            .position(is_end)
+            .map(|at| all[at].follows.unwrap_or(at));
         for it in all {
             it.is_expected = match it.signature.kind() {
                 CheckKind::Outage | CheckKind::ReplicaProgress | CheckKind::StableLeader => false,
@@ -160,7 +175,7 @@ impl Violation {
             && signature.functions.is_empty()
             && signature.message == self.signature.message;
         let is_former = !self.former_message.is_empty() && signature.message == self.former_message;
-        let is_alike = self.signature == *signature
+        let is_alike = self.signature.may_be(signature)
             || (is_unnamed || lacks_functions || is_former) && self.signature.check == signature.check;
         is_alike && !self.is_expected
     }

@@ -156,3 +156,75 @@ fn an_invariant_of_our_servers_goes_by_its_name_and_still_by_its_former_message(
     assert!(Suppression::of(&stored).matches(&case) && by_name.matches(&case));
     assert_eq!(case.among(&[stored]), Some(0));
 }
+
+/// The oracle goes through all earlier violations, and knows nothing of findings.
+#[test]
+fn a_suppression_excuses_only_what_it_names_and_what_that_can_have_caused_later_in_its_groups() {
+    use rand::RngExt;
+    use rand::seq::{IndexedRandom, SliceRandom};
+
+    let mut invariants = [
+        "one-leader",
+        "lease-kept",
+        "one-vote",
+        "promise-kept",
+        "vote-was-asked",
+        "durable-first",
+        "rising-commits",
+    ];
+    let answers = ["stale read", "lost write", "read from nowhere"];
+    for seed in 0..1_000 {
+        let rng = &mut partita_generator::random(seed, "violations");
+        let mut summary = Summary::default();
+        invariants.shuffle(rng);
+        for name in &invariants[..rng.random_range(1..5)] {
+            let groups = *[&["1"][..], &["2"], &["1", "2"]].choose(rng).unwrap();
+            summary.details.broken_invariants.push(BrokenInvariant {
+                name: (*name).into(),
+                site: Site {
+                    groups: groups.iter().map(|&it| it.into()).collect(),
+                    ..Site::new(Some(rng.random_range(1..1_000)), ["n1"])
+                },
+                ..BrokenInvariant::default()
+            });
+        }
+        let anomalies = Vec::from_iter((0..rng.random_range(1..4)).map(|_| {
+            let time = rng.random_range(1..1_000);
+            let history = History::from_calls([Call::new(0, time - 1..time, "read", 1).returned(1)]).unwrap();
+            Anomaly::new(&history, answers.choose(rng).unwrap(), vec![0], "")
+        }));
+        summary.checks = Vec::from([("linearizability", anomalies), ("consensus", Vec::new())].map(
+            |(checker, anomalies)| Analysis {
+                checker: checker.into(),
+                verdict: Verdict::Invalid,
+                anomalies,
+                ..Analysis::default()
+            },
+        ));
+        let all = in_order(&Evidence::default(), &summary, "register");
+        let case = |it: &Violation| Case {
+            signature: it.signature.clone(),
+            object: "register".into(),
+            ..Case::default()
+        };
+        let suppressed = all.choose(rng).unwrap();
+        let suppression = Suppression::of(&case(suppressed));
+        let mut may_be_excused = Vec::<&Violation>::new();
+        for it in &all {
+            let shares_group = |cause: &Violation| {
+                let (own, its) = (&it.site.groups, &cause.site.groups);
+                own.is_empty() || its.is_empty() || own.iter().any(|group| its.contains(group))
+            };
+            let is_caused = may_be_excused.iter().any(|cause| {
+                shares_group(cause)
+                    && causes::can_cause(causes::kind(&cause.signature), causes::kind(&it.signature))
+            });
+            let is_excused = suppression.matches(&case(it.follows.map_or(it, |at| &all[at])));
+            if is_caused || it.signature == suppressed.signature {
+                may_be_excused.push(it);
+            } else {
+                assert!(!is_excused, "{seed}: `{}` excuses `{}`", suppressed.name, it.name);
+            }
+        }
+    }
+}

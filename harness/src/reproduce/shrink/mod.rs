@@ -150,6 +150,14 @@ pub(crate) fn shrink_to(
     } else {
         trials.deliver(options.final_runs)
     };
+    // Tomorrow's build gets the plan in real time, so a pass of that must be known to mean something.
+    let has_moved = delivered
+        .as_ref()
+        .is_some_and(|it| it.plan.virtual_time && !plan.virtual_time);
+    let repeats = match has_moved && repeats.runs == 0 {
+        true => trials.repeat(plan, options.final_runs),
+        false => repeats,
+    };
     let shrank = match &delivered {
         Some(it) if is_minimal && it.plan == best.plan && it.again.hits == it.again.runs => Shrank::Fully,
         None if trials.has_run_original() => Shrank::NotRepeated,

@@ -80,18 +80,22 @@ impl Violations {
 
     /// The first violation of each signature that is a finding, with the first of each that has followed it.
     pub(super) fn findings(&self) -> Vec<(&Violation, Vec<&Violation>)> {
-        let is_first = |&(at, it): &(usize, &Violation)| {
-            !it.is_expected && self.1[..at].iter().all(|other| other.signature != it.signature)
-        };
-        let firsts = || self.1.iter().enumerate().filter(is_first);
-        let followed = |at| {
-            firsts()
-                .map(|it| it.1)
-                .filter(|it| it.follows == Some(at))
-                .collect()
-        };
-        let findings = firsts().filter(|it| it.1.is_finding());
-        findings.map(|(at, it)| (it, followed(at))).collect()
+        let (mut seen, mut findings) = (BTreeSet::new(), BTreeMap::new());
+        let firsts = Vec::from_iter(
+            (self.1.iter().enumerate()).filter(|it| seen.insert(&it.1.signature) && !it.1.is_expected),
+        );
+        findings.extend(
+            firsts
+                .iter()
+                .filter(|it| it.1.is_finding())
+                .map(|&(at, it)| (at, (it, Vec::new()))),
+        );
+        for (_, it) in firsts {
+            if let Some((_, followed)) = it.follows.and_then(|at| findings.get_mut(&at)) {
+                followed.push(it);
+            }
+        }
+        findings.into_values().collect()
     }
 
     /// Whether it has this violation, and nothing else in it can have caused that.
@@ -101,7 +105,9 @@ impl Violations {
 
     /// The times and the names of the earliest violation with this signature that is explained, if there is one.
     fn earliest(&self, signature: &Signature, load_ms: u64) -> Option<(Sighting, Option<&Anomaly>)> {
-        let alike = || self.1.iter().filter(|it| it.has(signature));
+        let is_there = self.1.iter().any(|it| it.signature == *signature);
+        let alike =
+            || (self.1.iter()).filter(|it| it.has(signature) && (!is_there || it.signature == *signature));
         let first = alike().min_by_key(|it| it.anomaly.is_none())?;
         let certain_ms = first.site.latest().map_or(self.0.duration_ms, milliseconds);
         let others = first.anomaly.iter().flat_map(|anomaly| {

@@ -100,6 +100,8 @@ impl Shrinking {
         // In virtual time a plan repeats exactly, which says nothing of another build.
         if !self.shrunk.as_ref().map_or(original, |it| &it.plan).virtual_time {
             case.tries.add(again.0, again.1);
+        } else if !original.virtual_time {
+            case.tries.add(self.repeats.hits, self.repeats.runs);
         }
         let Some(small) = self.shrunk.as_ref().map(|it| &it.plan) else {
             return Ok(());

@@ -246,6 +246,11 @@ impl<'a> Trials<'a> {
         self.best.again
     }
 
+    /// Runs a plan after the search, with the time that is left.
+    pub(super) fn repeat(&mut self, plan: &Plan, times: u64) -> Tally {
+        self.count("repeating the plan", plan, times, Purpose::Confirm, &|_| false)
+    }
+
     /// Makes the first of these plans in virtual time the best that fails. Nothing else that happens there counts.
     pub(super) fn move_to(&mut self, plans: Vec<Plan>) {
         for plan in plans {

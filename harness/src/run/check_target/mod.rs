@@ -151,10 +151,6 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
                     passed.push(format!("{}{}", trial.what, of_trace.unwrap_or_default()));
                 }
                 Ending::Open(why) => open.push(format!("{}: {why}", trial.what)),
-                Ending::ForgotTerm(fall) => {
-                    seen.unconfirmed.push(format!("with {}, {fall}", trial.what));
-                    break;
-                }
                 Ending::Failed(it) => {
                     seen.unconfirmed
                         .push(format!("the workload fails {}: {}", it.suspects(), it.shown));

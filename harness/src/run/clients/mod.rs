@@ -7,6 +7,7 @@
 mod failing_keys;
 pub(crate) mod maintenance;
 pub(crate) mod operation_dispatch;
+mod probe_keys;
 pub(crate) mod probes;
 pub(crate) mod restarts;
 pub(crate) mod resumed_load;

@@ -1,5 +1,5 @@
 //! Asks each node for small writes of Partita's own, so that the check of liveness does not depend on where the workload's clients are.
-//! It also reads the keys on which the workload fails.
+//! [`ProbeKeys`] leads them through all shards. It also reads the keys on which the workload fails.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -13,13 +13,12 @@ use partita_targets::{Client, ClientOptions, Request};
 use tokio::time::MissedTickBehavior;
 
 use super::failing_keys::{FailingKeys, PROBED_MAX};
+use super::probe_keys::ProbeKeys;
 use super::{ClientFactory, Clients, prefixed};
 use crate::plan::Plan;
 use crate::run::lock;
 use crate::run::observe::recorder::Recorder;
 
-/// It has the form of a workload's keys, which stay far below this number. That fits into 32 bits.
-const KEY: &str = "r2100000000";
 /// So many probes begin at each node within the promised time.
 const PROBES_IN_LIMIT: u32 = 8;
 const PERIOD_MIN: Duration = Duration::from_millis(10);
@@ -29,6 +28,7 @@ struct Prober<'a> {
     factory: &'a ClientFactory,
     recorder: &'a Recorder,
     f: &'static str,
+    keys: Mutex<ProbeKeys>,
     /// `None` if its clients can't read the workload's objects.
     failing_keys: Option<&'a Mutex<FailingKeys>>,
     options: ClientOptions,
@@ -38,8 +38,8 @@ struct Prober<'a> {
 struct Pending<'a> {
     recorder: &'a Recorder,
     node: &'a str,
-    /// `None` for a write.
-    read: Option<Value>,
+    key: Value,
+    is_read: bool,
     began: u64,
     outcome: ProbeOutcome,
 }
@@ -47,9 +47,14 @@ struct Pending<'a> {
 impl Drop for Pending<'_> {
     fn drop(&mut self) {
         let (began, outcome) = (self.began, self.outcome.clone());
-        let event = match self.read.take() {
-            Some(key) => Event::ReadProbe { key, began, outcome },
-            None => Event::Probe { began, outcome },
+        let key = self.key.clone();
+        let event = match self.is_read {
+            true => Event::ReadProbe { key, began, outcome },
+            false => Event::Probe {
+                key: Some(key),
+                began,
+                outcome,
+            },
         };
         self.recorder.node(self.node, event);
     }
@@ -59,7 +64,12 @@ impl Drop for Pending<'_> {
 ///
 /// # Errors
 /// When a client can't be created.
-pub(crate) async fn run(plan: &Plan, clients: &Clients, recorder: &Recorder) -> anyhow::Result<()> {
+pub(crate) async fn run(
+    plan: &Plan,
+    clients: &Clients,
+    recorder: &Recorder,
+    groups: usize,
+) -> anyhow::Result<()> {
     let factory = &clients.factory;
     let Some(((object, f), limit)) = plan.probe_call().zip(plan.promised_outage_ms()) else {
         return Ok(());
@@ -74,6 +84,7 @@ pub(crate) async fn run(plan: &Plan, clients: &Clients, recorder: &Recorder) -> 
         factory,
         recorder,
         f,
+        keys: Mutex::new(ProbeKeys::new(groups, plan.spreads_keys(), can_read)),
         failing_keys: can_read.then_some(&clients.operations.failing_keys),
         options,
     };
@@ -88,44 +99,48 @@ impl Prober<'_> {
         let mut ticks = tokio::time::interval(PERIOD_MIN.max(self.options.timeout / PROBES_IN_LIMIT));
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut idle, mut pending, mut number) = (Vec::new(), FuturesUnordered::new(), home);
+        let most = PROBES_IN_LIMIT as usize * (lock(&self.keys).most() + PROBED_MAX);
         loop {
             tokio::select! {
                 biased;
                 Some(reusable) = pending.next() => idle.extend(reusable),
-                _ = ticks.tick(), if pending.len() <= PROBES_IN_LIMIT as usize * (1 + PROBED_MAX) => {
-                    let reads = self.failing_keys.map_or(Vec::new(), |it| lock(it).probed());
-                    for read in [None].into_iter().chain(reads.into_iter().map(Some)) {
+                _ = ticks.tick(), if pending.len() <= most => {
+                    let failing = self.failing_keys.map_or(Vec::new(), |it| lock(it).probed());
+                    let own = lock(&self.keys).due();
+                    for (key, is_read) in own.into_iter().chain(failing.into_iter().map(|it| (it, true))) {
                         number += self.factory.homes.len();
                         let new = || self.factory.unpadded(home, &format!("probe-{number}"), self.options);
-                        pending.push(self.ask(idle.pop().map_or_else(new, Ok)?, home, number, read));
+                        pending.push(self.ask(idle.pop().map_or_else(new, Ok)?, home, number, key, is_read));
                     }
                 }
             }
         }
     }
 
-    /// Makes a write, unless it has a key to read. Returns the client, unless its request may still be under way.
+    /// Reads or writes a key. Returns the client, unless its request may still be under way.
     async fn ask(
         &self,
         mut client: Box<dyn Client>,
         home: usize,
         number: usize,
-        read: Option<Value>,
+        key: Value,
+        is_read: bool,
     ) -> Option<Box<dyn Client>> {
         client.disable_failover();
         client.ready().await;
         let mut probe = Pending {
             recorder: self.recorder,
             node: &self.factory.nodes[self.factory.homes[home]].name,
-            read: read.clone(),
+            key: key.clone(),
+            is_read,
             began: self.recorder.now(),
             outcome: ProbeOutcome::Info {
                 error: "the load has ended".into(),
             },
         };
-        let (f, key, value) = match read.clone() {
-            Some(key) => ("read", key, Value::Null),
-            None => (self.f, Value::from(KEY), Value::Int(number as i64)),
+        let (f, value) = match is_read {
+            true => ("read", Value::Null),
+            false => (self.f, Value::Int(number as i64)),
         };
         let key = prefixed(&self.factory.prefix, &key);
         let done = client
@@ -135,8 +150,12 @@ impl Prober<'_> {
                 value: &value,
             })
             .await;
-        if let (Outcome::Ok, Some(key), Some(failing)) = (done.outcome, &read, self.failing_keys) {
-            lock(failing).release(key);
+        if done.outcome == Outcome::Ok {
+            lock(&self.keys).served(&probe.key, is_read);
+            self.failing_keys
+                .iter()
+                .filter(|_| is_read)
+                .for_each(|it| lock(it).release(&probe.key));
         }
         let error = format!("{:.ERROR_MAX$}", done.error.unwrap_or_default());
         probe.outcome = match done.outcome {

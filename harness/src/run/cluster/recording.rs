@@ -35,6 +35,7 @@ pub(crate) fn begin(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<
         may_forget_term: facts.may_forget_term,
         writes_trace: plan.expects_trace(),
         has_atomic_checksums: facts.has_atomic_checksums,
+        may_have_atomic_checksums: facts.may_have_atomic_checksums,
         checksum_kind: live.status.observer.checksum_kind().into(),
         group: String::new(),
     };

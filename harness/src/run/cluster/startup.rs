@@ -194,7 +194,7 @@ pub(crate) async fn start_nodes(
     }
     let hide = |text: &str| Secrets::given(&run.directory).hide(text);
     let has_warned = AtomicBool::new(false);
-    let hopeless = || {
+    let refusal = || {
         for remark in target.remarks() {
             match remark {
                 Remark::NoStart(why) => return Some(why),
@@ -202,7 +202,10 @@ pub(crate) async fn start_nodes(
                 _ => {}
             }
         }
-        let exit = node_diagnostics::unexpected_exits(cluster).into_iter().next();
+        None
+    };
+    let hopeless = || {
+        let exit = refusal().or_else(|| node_diagnostics::unexpected_exits(cluster).into_iter().next());
         exit.or_else(|| status.too_many_groups())
     };
     let (roles, limit) = (target.facts().roles, target.facts().start_limit);
@@ -272,7 +275,10 @@ pub(crate) async fn start_nodes(
         started = Some(SystemTime::now());
         wait_for(&[], false).await?;
         status.ready(limit, hopeless).await.map_err(not_ready)?;
-        status.too_many_groups().map_or(Ok(()), |why| Err(not_ready(why)))
+        // The answers that show a cluster ready may also show that its statuses can't be followed.
+        refusal()
+            .or_else(|| status.too_many_groups())
+            .map_or(Ok(()), |why| Err(not_ready(why)))
     };
     tokio::select! {
         biased;

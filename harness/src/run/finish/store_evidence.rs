@@ -99,7 +99,8 @@ fn conditions(
         impairments,
         starved: hindrances.starved,
         max_outage: plan.promised_outage_ms().map(|it| it * MS),
-        max_outage_per_key: plan.target.facts().run_defaults.max_outage_per_key,
+        max_outage_per_key: !plan.target.facts().run_defaults.blocks_keys,
+        recovery_limit: u64::try_from(plan.target.facts().recovery_limit.as_nanos()).ok(),
         stable_leader: plan.promises_stable_leader(),
     }
 }

@@ -110,7 +110,7 @@ async fn work_under_faults(
             saved = Err(anyhow!(lost));
             EndReason::Unknown
         }
-        Err(error) = probes::run(run.plan, &live.clients, recorder) => {
+        Err(error) = probes::run(run.plan, &live.clients, recorder, live.status.groups().len()) => {
             saved = Err(error);
             EndReason::Unknown
         }

@@ -59,7 +59,6 @@ use crate::results::nights::{NIGHTS_MAX, Night};
 use crate::search::tally::Tally;
 use crate::text::units::stamp;
 use crate::triage::known::Suppression;
-use crate::triage::signature::HISTORY;
 use crate::triage::trigger::Need;
 use crate::triage::{end_night, suppress};
 use crate::verdict::failure::Failure;
@@ -353,9 +352,7 @@ impl Hunt {
             return request;
         }
         // A known race would otherwise end most runs before their faults, and before the check of their recovery.
-        let ends_runs = |it: &Suppression| {
-            it.check == HISTORY && it.trigger.is_none() || it.check == CheckKind::Assertions.name()
-        };
+        let ends_runs = |it: &Suppression| it.excuses_answers() || it.check == CheckKind::Assertions.name();
         let has_test_cases = self.space.test_cases.is_some() && request.workload == self.space.test_cases;
         if !has_test_cases && self.suppressions.iter().any(ends_runs) {
             request.on_violation = OnViolation::Continue;

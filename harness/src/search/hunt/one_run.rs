@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::anyhow;
 use partita_checker::{Analysis, Verdict};
 use partita_history::{FaultOutcome, FaultPhase};
+use partita_stored_run::Standing;
 use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::{CheckKind, Run};
 use partita_targets::RecordedMessage;
@@ -98,7 +99,7 @@ pub(super) fn run(
             details.traced.unwrap_or_default(),
             details.groups,
         ),
-        warnings: Warnings::of(&run, details.doubtful_steps, &plan.variables),
+        warnings: Warnings::of(&run, &plan.variables),
         outages: WorstOutages::of(&details.outages.unwrap_or_default()),
         held_up: run
             .evidence
@@ -135,15 +136,17 @@ fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> RunResul
         *roles.entry(role.clone()).or_default() += 1;
     }
     let is_starved = !crate::judge::shortfalls(&plan.least_work(), &run.history).is_empty();
-    let checks = run.summary.checks.iter();
-    let unmade = checks.filter(|check| {
-        check.verdict == Verdict::NotExercised && !is_starved && run.summary.verdict != Verdict::Invalid
-    });
-    // The hunt as a whole says which values and functions it has not tried.
-    let is_own =
-        |subject: &str| ![CheckKind::Values, CheckKind::Functions].contains(&subject.to_owned().into());
-    let gaps = run.summary.gaps().filter(|(subject, _)| is_own(subject));
-    let gaps = gaps.chain(unmade.map(|check| (&*check.checker, &*check.reason)));
+    let unmade = (run.summary.promises_with(Standing::NotTested))
+        .filter(|it| it.analysis.is_some() && !is_starved && run.summary.verdict != Verdict::Invalid);
+    // The hunt as a whole says which values, functions and objects it has not tried.
+    let is_own = |subject: &str| {
+        ![CheckKind::Values, CheckKind::Functions, CheckKind::Objects].contains(&subject.to_owned().into())
+    };
+    let gaps = run
+        .summary
+        .promises_with(Standing::NotPromised)
+        .filter(|it| is_own(it.check));
+    let gaps = gaps.chain(unmade).map(|it| (it.check, it.reason));
     let weak = run.summary.tested.as_ref().filter(|it| it.weakly && !is_starved);
     let weak = weak.map(|it| {
         (

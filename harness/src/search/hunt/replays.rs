@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use partita_checker::Verdict;
-use partita_stored_run::EndReason;
+use partita_stored_run::{CheckKind, EndReason, Promise, Standing};
 
 use super::Hunt;
 use super::saved_state::{RunResult, Schedule};
@@ -13,6 +13,7 @@ use crate::plan::{Plan, RunRequest, variables};
 use crate::run::subprocess::FinishedRun;
 use crate::triage::Case;
 use crate::triage::show::PLANS;
+use crate::triage::signature::Signature;
 use crate::triage::trigger::with_milder_faults;
 
 /// The plans that are to be tried in this night.
@@ -197,9 +198,19 @@ pub(super) fn tries(
         || has_faults
             && outcome.end_reason() == EndReason::TimeLimit
             && outcome.checks.iter().all(|it| is_judged(it.verdict));
+    let promises = outcome.promises();
+    let was_tested = |signature: &Signature| {
+        let is_own = |it: &&Promise<'_>| {
+            it.kind() == signature.kind() || signature.kind().is_of_history() && it.kind().is_of_history()
+        };
+        let mut own = promises.iter().filter(is_own);
+        // A sanitizer's report is looked for in every run, which then has no result for that.
+        own.any(|it| matches!(it.standing, Standing::Held | Standing::Broken))
+            || signature.kind() == CheckKind::Logs
+    };
     let result = |&at: &usize| match seen.iter().find(|it| it.has(&cases[at].signature)) {
         Some(it) => it.is_finding().then_some((at, true)),
-        None => is_whole.then_some((at, false)),
+        None => (is_whole && was_tested(&cases[at].signature)).then_some((at, false)),
     };
     Ok(replayed.iter().filter_map(result).collect())
 }

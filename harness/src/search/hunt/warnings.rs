@@ -27,14 +27,11 @@ struct Warning {
 }
 
 impl Warnings {
-    pub(super) fn of(run: &Run, doubtful_steps: BTreeMap<String, String>, values: &[String]) -> Warnings {
+    pub(super) fn of(run: &Run, values: &[String]) -> Warnings {
         let facts = WARNINGS
             .into_iter()
             .filter_map(|name| Some((name.to_owned(), run.summary.facts.get(name)?.clone())));
-        let steps = doubtful_steps
-            .into_iter()
-            .map(|(name, what)| (format!("doubtful step ({name})"), what));
-        let had = facts.chain(steps).map(|(name, what)| {
+        let had = facts.map(|(name, what)| {
             let (run, values) = (run.summary.run.clone(), values.to_vec());
             (
                 name,

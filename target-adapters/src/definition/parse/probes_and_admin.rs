@@ -89,10 +89,13 @@ impl Source<'_> {
                 "`durable_term` needs `term`, and `monotonic` needs `term` or `position`",
             ));
         }
-        if status.election_log.is_some() && !status.one_leader_a_term {
+        let knows_terms = status.term.is_some() || status.election_log.is_some();
+        let knows_leaders = status.leads.is_some() || status.leader.is_some();
+        let one_leader_a_term = status.one_leader_a_term.unwrap_or(knows_terms && knows_leaders);
+        if status.election_log.is_some() && !one_leader_a_term {
             return Err(self.wrong(table.span(), "`election_log` needs one_leader_a_term = true"));
         }
-        if status.one_leader_a_term && status.term.is_none() && status.election_log.is_none() {
+        if one_leader_a_term && !knows_terms {
             return Err(self.wrong(
                 table.span(),
                 "one_leader_a_term needs to know the term, as in term = \"/term\", or from the log, by `election_log`",
@@ -165,7 +168,9 @@ impl Source<'_> {
             leader: self.optional_pattern(&status.leader, words, Pointer::parse)?,
             term: self.optional_pattern(&status.term, words, Pointer::parse)?,
             position: self.optional_pattern(&status.position, words, Pointer::parse)?,
-            one_leader_a_term: status.one_leader_a_term,
+            one_leader_a_term,
+            logs_one_leader_a_term: status.one_leader_a_term == Some(true) || status.election_log.is_some(),
+            has_fixed_leader: status.fixed_leader,
             monotonic: status.monotonic,
             durable_term: status.durable_term,
             election_log: self.optional(&status.election_log, election_pattern)?,

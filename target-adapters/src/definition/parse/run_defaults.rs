@@ -34,8 +34,8 @@ impl Source<'_> {
         defaults.time_limit = time(&table.time_limit)?;
         defaults.cold_keys = table.cold_keys;
         defaults.max_outage = time(&table.max_outage)?;
-        defaults.max_outage_per_key = table.max_outage_per_key.unwrap_or(tables.has_groups());
-        defaults.spreads_keys = table.spread_keys.unwrap_or(tables.has_groups());
+        defaults.blocks_keys = table.max_outage_per_key == Some(false);
+        defaults.spreads_keys = table.spread_keys.or(tables.has_groups().then_some(true));
         defaults.nemesis_interval = time(&table.nemesis_interval)?;
         defaults.consistency = table.consistency.clone().map(|level| &*level.leak());
         defaults.value_size = table.value_size.clone().map(|size| &*size.leak());

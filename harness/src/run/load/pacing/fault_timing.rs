@@ -40,6 +40,8 @@ const LONG_OUTAGE: u64 = 1_500;
 const CREDIT: u64 = 8_000;
 /// How long a new leader works before the old one returns, if a fault is held for an election.
 const NEW_LEADER: u64 = 1_500;
+/// How long after the promised outage a fault is still held for the first election. The probes need time to prove an outage.
+const BEYOND_PROMISE: u64 = 3_000;
 /// How long a fault is held for an election, once one was measured.
 const NEXT_ELECTION: u64 = 4_000;
 /// How long to wait for a healed system, in addition to its restart time. Faults then go on regardless.
@@ -74,6 +76,8 @@ pub(super) struct Limits {
     pub(super) is_rate_open: bool,
     /// Whether the time of an election has to be measured.
     pub(super) measures: bool,
+    /// The promised outage, or 0.
+    pub(super) max_outage: u64,
 }
 
 /// The state of the run at one moment.
@@ -176,6 +180,8 @@ pub(super) struct Pacer {
     is_stuck: bool,
     /// The names of the faults that were held.
     held: BTreeSet<String>,
+    /// Whether one was held without an election, while the cluster did not serve. A leader that serves on was not taken away.
+    has_waited_in_vain: bool,
     measured: Measured,
 }
 
@@ -193,6 +199,7 @@ impl Pacer {
             recovered: None,
             is_stuck: false,
             held: BTreeSet::new(),
+            has_waited_in_vain: false,
             measured: Measured::default(),
         }
     }
@@ -221,6 +228,7 @@ impl Pacer {
                 begun.state = Stage::Healing { since: moment.now };
                 if std::mem::take(&mut begun.is_held) {
                     self.measured.no_election = Some(begun.length);
+                    self.has_waited_in_vain |= moment.outages.outage(moment.now) > 0;
                 }
                 actions.push(Action::Heal(position));
             }
@@ -320,7 +328,7 @@ impl Pacer {
         let is_fast = median(&self.measured.elections).is_some_and(|election| election <= DRAWN_ELECTION);
         self.limits.measures
             && !is_fast
-            && (self.measured.no_election.is_none() || !self.measured.elections.is_empty())
+            && (!self.has_waited_in_vain || !self.measured.elections.is_empty())
             && !self.held.contains(&self.drawn[position].fault)
     }
 
@@ -347,7 +355,7 @@ impl Pacer {
         }
         if begun.is_held && moment.outages.has_begun() {
             let patience = match self.measured.elections.is_empty() {
-                true => self.limits.longest / 3,
+                true => (self.limits.longest / 3).max(self.limits.max_outage + BEYOND_PROMISE),
                 false => self.scaled(NEXT_ELECTION).min(self.limits.longest / 3),
             };
             return now >= since + begun.length.max(patience);

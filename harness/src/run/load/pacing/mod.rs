@@ -386,6 +386,7 @@ fn pacer(plan: &Plan) -> Pacer {
         // The default rate and the drawn times are made for our own servers.
         is_rate_open: plan.unset.rate && !plan.target.facts().is_ours,
         measures: plan.target.facts().has_leader && !plan.target.facts().is_ours,
+        max_outage: plan.promised_outage_ms().unwrap_or(0),
     };
     Pacer::new(plan.faults.clone(), needed(plan), limits)
 }

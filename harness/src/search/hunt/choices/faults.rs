@@ -183,8 +183,8 @@ mod tests {
     #[test]
     fn strategies_choose_no_victims_for_a_fault_that_a_role_is_spared() {
         let roles = "node.command = 'a'\nclient.command = 'c'\nrole.api.nodes = 1\nrole.worker.nodes = 1";
-        let app = Definition::new(&format!("{roles}\nrun.without_faults = ['kill@worker']"));
+        let app = Definition::new(&format!("{roles}\nrun.without_faults = ['pause@worker']"));
         let plan = app.asked("--nemesis hard").unwrap();
-        assert_eq!(Vec::from_iter(aimed(&plan)), ["kill"]);
+        assert_eq!(Vec::from_iter(aimed(&plan)), ["pause"]);
     }
 }

@@ -3,6 +3,7 @@
 use std::time::Instant;
 
 use anyhow::ensure;
+use partita_checker::Verdict;
 use partita_stored_run::{CheckKind, EndReason};
 
 use super::{Finding, Hunting, Planned, REPLAY, RunEnd};
@@ -17,7 +18,7 @@ use crate::search::hunt::saved_state::RunResult;
 use crate::search::tally::Ending;
 use crate::triage::{Case, are_known, unjudged_percent};
 
-const GAVE_UP: &str = "the checker gave up, beside a known violation";
+const BESIDE_KNOWN: &str = "beside a known violation";
 
 /// The runs that wait to be shrunk, with their cases.
 #[derive(Default)]
@@ -122,11 +123,18 @@ impl Hunting<'_> {
             .iter_mut()
             .for_each(|it| (it.first, it.last) = (corpus.begun(), corpus.begun()));
         let ending = match are_known(&cases) {
-            true if outcome.has_unjudged_history() => {
-                corpus.keep_unexplained(Some(run), GAVE_UP);
-                Ending::Unjudged
-            }
-            true => Ending::Known,
+            true => match outcome.left_open() {
+                Some((Verdict::Unknown, why)) => {
+                    corpus.keep_unexplained(Some(run), &format!("{BESIDE_KNOWN}: {why}"));
+                    Ending::Unjudged
+                }
+                Some((_, why)) => {
+                    corpus.keep_unexplained(Some(run), &format!("{BESIDE_KNOWN}: {why}"));
+                    corpus.unchecked += 1;
+                    Ending::Known
+                }
+                None => Ending::Known,
+            },
             false => Ending::Violated,
         };
         if self.unshrunk.is_empty() {
@@ -228,13 +236,17 @@ impl Hunting<'_> {
                     .keep_unexplained(run, &format!("{}; but that did not repeat", it.story));
                 self.hunt.session.tally.unjudged += 1;
             }
-            if are_known(&cases) && !are_known(&before) && finding.outcome.has_unjudged_history() {
+            let doubt = finding.outcome.left_open().filter(|it| it.0 == Verdict::Unknown);
+            if let Some((_, why)) = doubt.filter(|_| are_known(&cases) && !are_known(&before)) {
                 let run = finding
                     .outcome
                     .run_dir
                     .file_name()
                     .map(|it| it.to_string_lossy().into_owned());
-                self.hunt.dir.corpus.keep_unexplained(run, GAVE_UP);
+                self.hunt
+                    .dir
+                    .corpus
+                    .keep_unexplained(run, &format!("{BESIDE_KNOWN}: {why}"));
                 self.hunt.session.tally.unjudged += 1;
             }
             cases
@@ -264,7 +276,7 @@ impl Hunting<'_> {
         let (Unshrunk { runs, others }, corpus) = (&mut self.unshrunk, &mut self.hunt.dir.corpus);
         self.hunt.session.unjudged_ms += finding.plan.time_limit_ms * unjudged_percent(&cases) / 100;
         let (run, fails) = (&finding.outcome.run_dir, cases.iter().any(Case::fails));
-        let is_suppressed = are_known(&cases) && !finding.outcome.has_unjudged_history();
+        let is_suppressed = are_known(&cases) && finding.outcome.left_open().is_none();
         let mut is_example = fails && self.found.is_none();
         for case in cases {
             let (own, at) = (case.run.clone(), case.add_to(others));

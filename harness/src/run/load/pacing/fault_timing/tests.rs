@@ -29,6 +29,7 @@ const SLOW: System = System {
 };
 
 const OPEN: Limits = Limits {
+    max_outage: 0,
     shortest: 30_000,
     longest: 120_000,
     rate: 100.0,

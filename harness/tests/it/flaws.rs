@@ -1,0 +1,151 @@
+//! A pass is earned: each flaw of one mock fails under a minimal definition, and no suppression of another flaw hides it.
+
+use std::fs;
+use std::process::Output;
+
+use serde_json::Value;
+
+use crate::folder::Folder;
+use crate::support::{json, lacks_python, mock, partita, printed, small_turn};
+
+/// Each flaw of `flawed.py`, with the check that it fails and the result of that promise.
+const FLAWS: [(&str, &str, &str); 13] = [
+    ("two-leaders", "leaders", "broken"),
+    ("forgets-term", "consensus", "broken"),
+    ("shard-drops", "linearizability", "broken"),
+    ("refuses-swaps", "linearizability", "broken"),
+    ("stale-reads", "linearizability", "broken"),
+    ("invents", "linearizability", "broken"),
+    ("diverges", "replicas", "broken"),
+    ("diverges-a-while", "replicas", "in-doubt"),
+    ("stuck-replica", "recovery", "broken"),
+    ("stops", "recovery", "broken"),
+    ("no-failover", "max-outage", "not-tested"),
+    ("exits", "processes", "broken"),
+    ("assertions", "assertions", "broken"),
+];
+/// The flaws that cause no other kind of violation, each with its suppression.
+const SUPPRESSED: [(&str, &str); 3] = [
+    ("stale-reads", "check = 'history'\nfamily = 'stale'"),
+    ("invents", "check = 'history'\nfamily = 'invented'"),
+    ("assertions", "check = 'assertions'"),
+];
+
+/// Calls `command` with a copy of the mock, whose suppressions are these.
+fn call(command: &str, variant: &str, flaws: &str, options: &str, known: &str) -> Output {
+    let (_turn, home) = (small_turn(), Folder::new());
+    for name in ["flawed.toml", "flawed.py"] {
+        fs::copy(mock(name), home.path().join(name)).unwrap();
+    }
+    fs::write(home.path().join("flawed.known.toml"), known).unwrap();
+    let line = format!("{command} flawed.toml{variant} --variable flaws={flaws} --json {options}");
+    let mut command = partita(&Vec::from_iter(line.split_whitespace()));
+    command.current_dir(home.path()).output().unwrap()
+}
+
+fn assert_fails(output: &Output, check: &str, result: &str) {
+    let told = json(output);
+    let is_meant = |it: &Value| it["check"] == check && it["result"] == result;
+    let promises = told["promises"].as_array().unwrap();
+    assert!(
+        !output.status.success() && promises.iter().any(is_meant),
+        "{check}, {result}: {told:#}"
+    );
+}
+
+fn in_parallel<T: Sync>(cases: &[T], test: impl Fn(&T) + Sync) {
+    std::thread::scope(|scope| cases.iter().for_each(|it| drop(scope.spawn(|| test(it)))));
+}
+
+#[test]
+fn a_short_run_holds_a_minimal_definition_to_the_default_promises() {
+    if lacks_python() {
+        return;
+    }
+    let short = "--nemesis none --time-limit 3s --min-ok 1 --operation-timeout 60s --on-violation stop";
+    let cases = FLAWS
+        .iter()
+        .filter(|it| ["two-leaders", "shard-drops", "refuses-swaps"].contains(&it.0));
+    for (flaw, check, result) in cases {
+        assert_fails(&call("run", "", flaw, short, ""), check, result);
+    }
+}
+
+#[test]
+#[ignore = "second tier: a run of the default length for each flaw"]
+fn each_flaw_fails_without_any_option() {
+    if !lacks_python() {
+        in_parallel(&FLAWS, |(flaw, check, result)| {
+            assert_fails(&call("run", "", flaw, "", ""), check, result)
+        });
+    }
+}
+
+#[test]
+#[ignore = "second tier: it depends on the clock"]
+fn one_shard_breaks_the_promised_outage_and_a_lagging_level_may_lose_nothing() {
+    if lacks_python() {
+        return;
+    }
+    let output = call(
+        "run",
+        "",
+        "shard-refuses",
+        "--max-outage 3s --nemesis none --time-limit 11s",
+        "",
+    );
+    assert_fails(&output, "max-outage", "broken");
+    let output = call(
+        "run",
+        ":sequential",
+        "amnesia",
+        "--nemesis kill --time-limit 6s",
+        "",
+    );
+    assert_fails(&output, "durability", "broken");
+}
+
+#[test]
+#[ignore = "second tier: thirty runs of the default length"]
+fn the_correct_mock_always_passes() {
+    if !lacks_python() {
+        in_parallel(&Vec::from_iter(1..=30), |seed| {
+            let output = call("run", "", "none", &format!("--seed {seed}"), "");
+            assert!(output.status.success(), "{}", printed(&output));
+        });
+    }
+}
+
+#[test]
+#[ignore = "second tier: it hunts"]
+fn each_flaw_fails_a_hunt_in_which_another_is_suppressed() {
+    if lacks_python() {
+        return;
+    }
+    let options = "--nodes 3 --jobs 1 --rate 50 --workload register --nemesis kill:leader --time-limit 24s --time-budget 1s \
+                   --shrink-time 0s --keep-going";
+    let pairs = FLAWS
+        .iter()
+        .flat_map(|flaw| SUPPRESSED.map(|known| (flaw.0, known)));
+    // A wrong refusal is a stale read of the value.
+    let is_unrelated = |(flaw, known): &(&str, (&str, _))| {
+        *flaw != known.0 && (*flaw, known.0) != ("refuses-swaps", "stale-reads")
+    };
+    in_parallel(
+        &Vec::from_iter(pairs.filter(is_unrelated)),
+        |(flaw, (other, known))| {
+            let output = call(
+                "hunt",
+                "",
+                &format!("{flaw}+{other}"),
+                options,
+                &format!("[[known]]\n{known}"),
+            );
+            assert!(
+                matches!(output.status.code(), Some(1..=3)),
+                "{flaw} beside {other}: {}",
+                json(&output)["reason"]
+            );
+        },
+    );
+}
