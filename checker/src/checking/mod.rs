@@ -1,5 +1,6 @@
 //! The entry points. A check has two steps: the verdict, which is known early, and then the explanations.
 
+mod behind_invented;
 mod by_key;
 mod clearest;
 pub(crate) mod external;

@@ -2,6 +2,7 @@
 
 use partita_history::{History, Value};
 
+use super::behind_invented;
 use super::{Decision, judge_by, lost_at_the_leader, with_checker};
 use crate::eventual;
 use crate::explain::item_fates;
@@ -154,6 +155,9 @@ impl Judged<'_> {
         if let Some(losses) = losses {
             lost_at_the_leader::rename(&mut analysis, check.history);
             findings.permanent_loss = losses.add_to(&mut analysis, check.history);
+        }
+        if check.wants_permanent_loss {
+            behind_invented::add(&mut analysis, check.history, check.model, check.options, stop);
         }
         let findings = match check.wants_findings {
             true => check.complete(findings, &analysis),

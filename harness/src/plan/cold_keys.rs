@@ -10,21 +10,24 @@ use crate::registry::consistency::Consistency;
 const BYTES_MAX: usize = 512 << 10;
 
 impl Plan {
-    /// Whether it tests the replicas of linearizable registers. Other checks may not judge each key by itself, and Maelstrom's nodes
+    /// Whether it tests the replicas of linearizable registers, or sequentially consistent ones. Other checks may not expect such keys, and Maelstrom's nodes
     /// get Maelstrom's load.
     pub(super) fn takes_cold_keys(&self) -> bool {
         let facts = self.target.facts();
         // A cluster that was shrunk to one node keeps its load.
         let is_cluster = self.nodes.len() > 1 || facts.works_alone && facts.usual_nodes > 1;
-        is_cluster
-            && facts.has_replicas
+        // That level lets reads lag, so only a key that is not written again shows a loss.
+        let is_sequential = self.consistency == Some(Consistency::Object(ObjectLevel::Sequential));
+        (is_cluster && facts.has_replicas || is_sequential)
             && !facts.relays_messages
             && partita_workloads::cold_keys::fit(self.workload)
             && self.target.has_keys(self.workload.object())
             && self.model.is_none()
             && matches!(
                 self.consistency,
-                None | Some(Consistency::Object(ObjectLevel::Linearizable))
+                None | Some(Consistency::Object(
+                    ObjectLevel::Linearizable | ObjectLevel::Sequential
+                ))
             )
     }
 

@@ -266,7 +266,7 @@ pub(crate) struct RunRequest {
     #[arg(skip)]
     #[serde(rename = "sql_life")]
     pub(crate) sql_test_case: Option<TestCase>,
-    /// With `sql` or a trace: the violations at which the run does not stop. A hunt lists them.
+    /// The violations at which the run does not stop. A hunt lists them.
     #[arg(skip)]
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) known: Vec<Suppression>,

@@ -31,6 +31,7 @@ use super::watchers::Watchers;
 use super::watchers::online_checker::{OnlineChecker, Tap};
 use super::{load, recovery};
 use crate::judge;
+use crate::judge::violations::causes;
 use crate::plan::Load;
 
 /// Runs the plan, up to the verdict. No node outlives this call.
@@ -199,7 +200,7 @@ impl Test {
         let ended = recovery.cut_short.unwrap_or(applied.load.ended);
         if ended != EndReason::Violation && run.plan.load() == Load::Clients {
             let _lap = run.times.lap("comparison of the nodes");
-            let is_alarmed = watchers.online.is_alarmed();
+            let is_alarmed = watchers.online.is_alarmed() && !causes::may_excuse_answers(&run.plan.known);
             recovery = replica_catch_up::inspect(run, &live, applied.checksums, is_alarmed, recovery).await;
         }
         metrics.stop().await?;

@@ -75,10 +75,18 @@ impl FinishedRun {
 
     /// What keeps it from passing although its violations are suppressed, with the verdict that follows from that.
     pub(crate) fn left_open(&self) -> Option<(Verdict, &str)> {
-        // A violation cuts a run short, so these say nothing more.
+        // A violation that ends a run, or a node, leaves much untested. What a run left undone is counted over many runs.
+        let is_cut_short = self.end_reason() != EndReason::TimeLimit
+            || self
+                .checks_with(Verdict::Invalid)
+                .any(|it| matches!(it, CheckKind::Processes | CheckKind::Recovery));
         let follows = |it: &Promise<'_>| {
             it.standing == Standing::NotTested
-                && !matches!(it.kind(), CheckKind::Consensus | CheckKind::Answers)
+                && match it.kind() {
+                    CheckKind::Consensus | CheckKind::Answers => false,
+                    CheckKind::Exercised | CheckKind::Disks => true,
+                    _ => is_cut_short,
+                }
         };
         let mut open = self.promises();
         open.retain(|it| matches!(it.standing, Standing::InDoubt | Standing::NotTested) && !follows(it));

@@ -18,7 +18,7 @@ pub(crate) const UNAVAILABLE: &str = "unavailable";
 pub(crate) const LOST: &str = "lost";
 pub(crate) const STALE: &str = "stale";
 /// Stands for both in suppressions. Stored findings may have it too.
-pub(super) const LOST_OR_STALE: &str = "lost-or-stale";
+pub(crate) const LOST_OR_STALE: &str = "lost-or-stale";
 const FAMILIES: [(AnomalyFamily, &str); 7] = [
     (AnomalyFamily::Order, STALE),
     (AnomalyFamily::Invented, "invented"),

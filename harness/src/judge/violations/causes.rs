@@ -7,7 +7,7 @@ use partita_stored_run::CheckKind;
 
 use self::Effects::{Anything, Only};
 use crate::triage::known::Suppression;
-use crate::triage::signature::{HISTORY, LOST, STALE, Signature};
+use crate::triage::signature::{HISTORY, LOST, LOST_OR_STALE, STALE, Signature};
 
 enum Effects {
     Only(&'static [&'static [&'static str]]),
@@ -113,16 +113,24 @@ pub(crate) fn may_go_past(known: &[Suppression], invariant: &str) -> bool {
     }
 }
 
+/// Whether a wrong answer may be a suppressed one. A run then goes on as if it had none, since it may show another bug.
+pub(crate) fn may_excuse_answers(known: &[Suppression]) -> bool {
+    known.iter().any(Suppression::excuses_answers)
+}
+
 impl Suppression {
     /// Whether it may excuse a wrong answer, which would otherwise end a run before its final reads.
     pub(crate) fn excuses_answers(&self) -> bool {
+        let is_of_history = self.check == HISTORY
+            || self.check.is_empty() && [LOST, STALE, LOST_OR_STALE].contains(&&*self.family);
         let is_of_reads =
             self.family.is_empty() || can_cause(&self.family, STALE) && !can_cause(&self.family, LOST);
-        self.check == HISTORY && self.trigger.is_none() || self.is_of_trace() && is_of_reads
+        is_of_history && self.trigger.is_none() || self.is_of_trace() && is_of_reads
     }
 
     /// Whether it can match a broken invariant of a trace.
     pub(crate) fn is_of_trace(&self) -> bool {
-        self.check == CheckKind::Consensus.name() || self.check.is_empty() && effects(&self.family).is_some()
+        self.check == CheckKind::Consensus.name()
+            || self.check.is_empty() && self.family != LOST && effects(&self.family).is_some()
     }
 }

@@ -29,6 +29,7 @@ use super::cluster::startup::LiveCluster;
 use super::lock;
 use super::observe::node_diagnostics;
 use super::watchers::online_checker::OnlineChecker;
+use crate::judge::violations::causes;
 use crate::plan::OnViolation;
 use crate::registry::name_lookup::built_in_workload;
 
@@ -83,7 +84,7 @@ async fn heal_and_read(
     }
     let cold_keys = live.clients.operations.take_cold_keys();
     let (mut recovery, next) = resume_load(run, live, online, next, not_ready).await?;
-    let is_hurried = || run.progress.is_interrupted() || is_invalid(live, online);
+    let is_hurried = || run.progress.is_interrupted() || is_invalid(run, live, online);
     recovery.settling = settling::settle(run, live, recovery.failures.is_empty(), is_hurried).await?;
     let mut has_settled = false;
     if let Some(Settling::InTime(took) | Settling::Late(took)) = recovery.settling {
@@ -93,7 +94,7 @@ async fn heal_and_read(
     }
     recovery.final_reads_began = live.recorder.now();
     let mut recovery = final_reads(run, live, online, next, cold_keys, violated, recovery).await?;
-    if (has_settled || recovery.settling.is_none()) && !is_invalid(live, online) {
+    if (has_settled || recovery.settling.is_none()) && !is_invalid(run, live, online) {
         // No run has so many processes.
         let (began_ns, process) = (recovery.final_reads_began, next + u64::from(u32::MAX));
         let again = second_look::read_again(run, live, began_ns, process, has_settled).await?;
@@ -108,8 +109,9 @@ async fn heal_and_read(
 }
 
 /// Whether the run is invalid, however the cluster recovers.
-fn is_invalid(live: &LiveCluster, online: &OnlineChecker) -> bool {
-    online.is_alarmed() || !live.faults.cluster.unexpected_exits().is_empty()
+fn is_invalid(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineChecker) -> bool {
+    online.is_alarmed() && !causes::may_excuse_answers(&run.plan.known)
+        || !live.faults.cluster.unexpected_exits().is_empty()
 }
 
 /// With `--on-violation stop`, completes soon after the run is certainly invalid. A shared cluster must recover regardless.
@@ -215,7 +217,7 @@ async fn resume_load(
     let (began, limit) = (Instant::now(), run.target.facts().recovery_limit);
     // Past the limit, clients go on only until they have tried often enough to rule out chance.
     let has_failed = || began.elapsed() >= limit && !service().open_failures().is_empty();
-    let patience = || match is_invalid(live, online) {
+    let patience = || match is_invalid(run, live, online) {
         true => GRACE,
         false => limit.saturating_add(live.clients.factory.options.timeout.saturating_mul(SLOW_FACTOR)),
     };
@@ -319,7 +321,7 @@ async fn final_reads(
             Pace::new(run.plan.seed, FINAL_RATE.max(run.plan.rate)),
         );
         operations.test_each_node();
-        let is_certain = !recovery.failures.is_empty() || is_invalid(live, online);
+        let is_certain = !recovery.failures.is_empty() || is_invalid(run, live, online);
         let limit = if is_certain {
             GRACE
         } else {
@@ -345,7 +347,7 @@ async fn final_reads(
     let (stop, stopped) = watch::channel(false);
     let limit = run.target.facts().recovery_limit;
     let had_recovered = recovery.failures.is_empty();
-    let is_certain = || !had_recovered || is_invalid(live, online);
+    let is_certain = || !had_recovered || is_invalid(run, live, online);
     let succeeded = || operations.failed_reads(|unread| unread.succeeded);
     let period = GRACE.max(live.clients.factory.options.timeout);
     let is_stalled = async || {

@@ -357,13 +357,15 @@ impl Hunt {
         if !has_test_cases && self.suppressions.iter().any(ends_runs) {
             request.on_violation = OnViolation::Continue;
         }
-        let of_trace = self
+        let of_trace = |it: &Suppression| it.is_of_trace() && self.plan.expects_trace();
+        let goes_on = request.on_violation == OnViolation::Continue;
+        let known = self
             .suppressions
             .iter()
-            .filter(|it| it.is_of_trace() && self.plan.expects_trace());
-        request.known = of_trace.cloned().collect();
+            .filter(|it| of_trace(it) || goes_on && it.excuses_answers());
+        request.known = known.cloned().collect();
         // The check of our own servers would end at the same step.
-        request.invariants &= request.known.is_empty();
+        request.invariants &= !request.known.iter().any(of_trace);
         request
     }
 
