@@ -122,8 +122,19 @@ fn each_flaw_fails_a_hunt_in_which_another_is_suppressed() {
     if lacks_python() {
         return;
     }
-    let options = "--nodes 3 --jobs 1 --rate 50 --workload register --nemesis kill:leader --time-limit 24s --time-budget 1s \
-                   --shrink-time 0s --keep-going";
+    let hunt = |flaws: &str, known: &str| {
+        // A hunt's faults are short, so only many of them tell that the leader is never replaced.
+        let length = match flaws.contains("no-failover") {
+            true => "--time-limit 4s --time-budget 60s",
+            false => "--time-limit 12s --time-budget 1s",
+        };
+        let options = format!("--nodes 3 --jobs 1 --rate 50 --workload register --nemesis kill:leader --shrink-time 0s --keep-going {length}");
+        call("hunt", "", flaws, &options, &format!("[[known]]\n{known}"))
+    };
+    in_parallel(&SUPPRESSED, |(flaw, known)| {
+        let told = json(&hunt(flaw, known));
+        assert!(told["verdict"] == "valid" && told["groups"][0].is_object(), "{flaw} alone: {}", told["reason"]);
+    });
     let pairs = FLAWS
         .iter()
         .flat_map(|flaw| SUPPRESSED.map(|known| (flaw.0, known)));
@@ -134,13 +145,7 @@ fn each_flaw_fails_a_hunt_in_which_another_is_suppressed() {
     in_parallel(
         &Vec::from_iter(pairs.filter(is_unrelated)),
         |(flaw, (other, known))| {
-            let output = call(
-                "hunt",
-                "",
-                &format!("{flaw}+{other}"),
-                options,
-                &format!("[[known]]\n{known}"),
-            );
+            let output = hunt(&format!("{flaw}+{other}"), known);
             assert!(
                 matches!(output.status.code(), Some(1..=3)),
                 "{flaw} beside {other}: {}",

@@ -27,7 +27,7 @@ if "amnesia" in FLAWS:
 class Replica:
     def __init__(self):
         self.out, self.into = open(JOURNAL, "ab", buffering=0), open(JOURNAL, "rb")
-        self.values, self.former, self.done = {}, {}, {}
+        self.values, self.former, self.writers, self.done = {}, {}, {}, {}
         self.term, self.leader, self.position, self.sum = 1, None, 0, 0
         self.first_write, self.shown, self.ids = None, None, itertools.count()
 
@@ -47,6 +47,7 @@ class Replica:
             self.done[entry["id"]] = "from" not in entry or entry["from"] == self.values.get(key)
             if self.done[entry["id"]]:
                 self.former[key], self.values[key] = self.values.get(key), entry["to"]
+                self.writers[key] = entry["id"].split()[0]
 
     def append(self, entry):
         entry = dict(entry, id=f"{NAME} {BEGAN} {next(self.ids)}", time=time.time())
@@ -99,8 +100,8 @@ class Replica:
         if method == "GET":
             if self.has("invents") and self.position % 7 == 0:
                 return 200, 987654321
-            # Only while the load goes on, so that the final reads show no loss.
-            if self.has("stale-reads", until=3) and self.former.get(key) is not None:
+            # The node that has acknowledged the write knows it, and so do all in the end. So nothing looks lost.
+            if self.has("stale-reads", until=3) and self.writers.get(key) not in (None, NAME) and NAME == "n2":
                 return 200, self.former[key]
             return 200, self.values.get(key)
         if is_in_shard and self.has("shard-refuses", until=9):

@@ -20,7 +20,7 @@ const JUST_AFTER_NS: u64 = 1_000_000_000;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Reached {
     /// Those after a cluster's first.
-    elections: Option<u64>,
+    pub(super) elections: Option<u64>,
     /// Terms with several candidates.
     contested_elections: Option<u64>,
     restarts_after_vote: Option<u64>,
