@@ -37,7 +37,8 @@ pub struct Check<'a> {
     pub options: &'a Options,
     /// Whether to collect the data for tables and charts. If not, the findings are empty, and cost nothing.
     pub wants_findings: bool,
-    /// Whether to say of a history that is not linearizable if anything was lost for good.
+    /// Whether to look behind the first anomaly of a history that is not linearizable: for a loss for good, and for a wrong order
+    /// behind invented values.
     pub wants_permanent_loss: bool,
     /// Why what the final reads lack may only be late, as a clause.
     pub unsettled: Option<&'a str>,

@@ -75,6 +75,10 @@ func StartInGroup(group string, config *raft.Config, peers ...raft.Peer) *Tracer
 		first: must(storage.FirstIndex()), last: must(storage.LastIndex()),
 	}
 	line := withVote(file.Start(), state)
+	if config.AsyncStorageWrites {
+		// The library then asks for votes while the term is being stored. The other invariants report any harm that comes of it.
+		line.Value("allows", []string{"durable-first"})
+	}
 
 	snapshot, err := storage.Snapshot()
 	if !errors.Is(err, raft.ErrSnapshotTemporarilyUnavailable) {
