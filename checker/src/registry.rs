@@ -401,12 +401,15 @@ pub(crate) fn named(name: &str) -> &'static Registration {
 }
 
 impl Registration {
-    /// The algorithms that this choice of engine allows.
-    pub(crate) fn algorithms(&self, engine: Engine) -> Algorithms {
+    /// The algorithms that these options allow.
+    pub(crate) fn algorithms(&self, &Options { engine, lease, .. }: &Options) -> Algorithms {
         Algorithms {
             monitor: self.monitor.filter(|_| engine != Engine::Search),
             in_one_pass: self.in_one_pass.filter(|_| engine != Engine::Search),
-            contradiction: self.contradiction,
+            // The rules know of no lock that expires.
+            contradiction: self
+                .contradiction
+                .filter(|_| lease.is_none() || self.model.name != models::fenced_lock::MODEL.name),
             search: self.search,
             monitor_only: engine == Engine::Monitor,
         }

@@ -12,7 +12,8 @@ use partita_history::format::decompressed;
 use crate::RunFile;
 
 /// The files that are compressed: no other grows as fast.
-const PACKED: [&str; 5] = [
+const PACKED: [&str; 6] = [
+    RunFile::Replies.name(),
     RunFile::History.name(),
     RunFile::Metrics.name(),
     RunFile::Nodes.name(),

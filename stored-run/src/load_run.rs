@@ -16,11 +16,11 @@ use crate::{
 /// How many lines of the end of a node's log are kept.
 const LOG_LINES_MAX: usize = 400_000;
 
-/// [Opens](open) a run, and reads all of it. Files that a killed run had not yet written may be missing, and the last line of a
+/// [Opens](open()) a run, and reads all of it. Files that a killed run had not yet written may be missing, and the last line of a
 /// `.jsonl` file may be cut short; [`Run::notes`] then says so.
 ///
 /// # Errors
-/// As [`open`], and when a file can't be read or does not parse.
+/// As [`open()`], and when a file can't be read or does not parse.
 pub fn load(directory: &Path) -> Result<Run, LoadError> {
     let (stored, mut notes) = (open(directory)?, Vec::new());
     let mut history = stored.history(&mut notes)?.unwrap_or_else(|| {

@@ -14,7 +14,8 @@ use crate::compression::{self, Lines};
 use crate::{LoadError, NODE_LOG, NODES, RunFile, VERSION, read_json};
 
 /// The files that a run adds to line by line. Only its length shows that one was cut at the end of a line.
-const RECORDS: [RunFile; 8] = [
+const RECORDS: [RunFile; 9] = [
+    RunFile::Replies,
     RunFile::History,
     RunFile::Faults,
     RunFile::Nodes,

@@ -34,6 +34,8 @@ pub enum RunFile {
     /// The messages between the servers of a run in virtual time.
     Traffic,
     Maintenance,
+    /// The replies that the clients of a definition have got.
+    Replies,
     /// What was expected of the run, and what it saw beside the files above.
     Evidence,
     /// The moment at which a run stopped at its first violation.
@@ -67,7 +69,7 @@ pub enum RunFile {
 
 impl RunFile {
     /// In the order of the variants, each with its name.
-    pub const ALL: [(RunFile, &str); 35] = [
+    pub const ALL: [(RunFile, &str); 36] = [
         (RunFile::Manifest, "partita-run.json"),
         (RunFile::Plan, "plan.toml"),
         (RunFile::Definition, "definition.toml"),
@@ -83,6 +85,7 @@ impl RunFile {
         (RunFile::Hits, "hits.jsonl"),
         (RunFile::Traffic, "traffic.jsonl"),
         (RunFile::Maintenance, "maintenance.jsonl"),
+        (RunFile::Replies, "replies.jsonl"),
         (RunFile::Evidence, "evidence.json"),
         (RunFile::Violation, "violation.json"),
         (RunFile::TestCases, "lives.json"),

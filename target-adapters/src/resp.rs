@@ -32,7 +32,7 @@ impl fmt::Display for Reply {
 
 const TEXT_BYTES_MAX: usize = crate::http::ANSWER_BYTES_MAX;
 const ITEMS_MAX: usize = 1 << 20;
-const DEPTH_MAX: u32 = 4;
+const DEPTH_MAX: u32 = 32;
 
 /// A command, as a server reads it.
 pub(crate) fn command<W: AsRef<str>>(words: &[W]) -> Vec<u8> {

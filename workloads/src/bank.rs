@@ -11,7 +11,7 @@ use crate::settings::READ_PERCENT;
 /// would overdraw an account.
 pub(crate) const BANK: Builtin = Builtin {
     name: "bank",
-    summary: "transfers between accounts, and reads of all balances: the total stays the same, and no balance is negative",
+    summary: "transfers between accounts, and reads of all balances: they follow the transfers, keep their total, and are not negative",
     object: object::ACCOUNTS,
     functions: None,
     model: "bank",

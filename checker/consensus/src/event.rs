@@ -57,11 +57,6 @@ impl Kind {
         (Kind::Follow, "follow"),
         (Kind::Serve, "serve"),
     ];
-
-    /// Earlier traces were free to give these names to events of their own, so a line that does not fit is no error.
-    fn may_be_the_users(self) -> bool {
-        matches!(self, Kind::Other | Kind::Read | Kind::Follow | Kind::Serve)
-    }
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -103,19 +98,10 @@ pub(crate) struct Event {
     pub(crate) after: Option<u64>,
     pub(crate) index: Option<u64>,
     pub(crate) state: Option<Name>,
-    #[serde(default, deserialize_with = "if_it_fits")]
     pub(crate) id: Option<Name>,
-    #[serde(default, deserialize_with = "if_it_fits")]
     pub(crate) group: Option<Name>,
-    #[serde(default, deserialize_with = "if_it_fits")]
     pub(crate) lease: Option<bool>,
-    #[serde(default, deserialize_with = "if_it_fits")]
     pub(crate) reports: Option<Vec<Kind>>,
-}
-
-/// For the members that earlier traces were free to use in another way.
-fn if_it_fits<'de, D: Deserializer<'de>, T: de::DeserializeOwned>(from: D) -> Result<Option<T>, D::Error> {
-    Ok(serde_json::from_value(Value::deserialize(from)?).unwrap_or(None))
 }
 
 /// The line without a byte order mark, and without what a logger has put before its event.
@@ -128,6 +114,15 @@ pub(crate) fn bare(line: &[u8]) -> &[u8] {
 #[derive(Deserialize)]
 struct OnlyKind {
     e: Kind,
+}
+
+/// The name of a member that does not have its type.
+fn wrong_member(line: &str) -> Option<String> {
+    let members: serde_json::Map<String, Value> = serde_json::from_str(line).ok()?;
+    let is_wrong = |(name, value): &(String, Value)| {
+        Event::deserialize(serde_json::json!({ "e": "start", name: value })).is_err()
+    };
+    members.into_iter().find(is_wrong).map(|it| it.0)
 }
 
 impl Event {
@@ -159,10 +154,12 @@ impl Event {
         let mut event: Event = match serde_json::from_str(text) {
             Ok(event) => event,
             // The user's own kinds may give other meanings to our members.
-            Err(_) if serde_json::from_str(text).is_ok_and(|it: OnlyKind| it.e.may_be_the_users()) => {
+            Err(_) if serde_json::from_str(text).is_ok_and(|it: OnlyKind| it.e == Kind::Other) => {
                 return Ok(Event::default());
             }
             Err(error) => {
+                let member = error.is_data().then(|| wrong_member(text)).flatten();
+                let member = member.map_or(String::new(), |it| format!("`{it}`: "));
                 let cure = match error.is_data() {
                     true => "see docs/reference/traces.md for the members of each event",
                     false => {
@@ -170,7 +167,7 @@ impl Event {
                     }
                 };
                 return Err(format!(
-                    "{}; {cure}",
+                    "{member}{}; {cure}",
                     error.to_string().replace("line 1 column", "column")
                 ));
             }
@@ -182,7 +179,7 @@ impl Event {
         }
         event.drop_foreign_members();
         match event.lacks() {
-            Some(_) if event.kind.may_be_the_users() => Ok(Event::default()),
+            Some(_) if event.kind == Kind::Other => Ok(Event::default()),
             Some(member) => Err(format!(
                 "an event of this kind needs {member}; see docs/reference/keys/traces.md"
             )),

@@ -129,7 +129,7 @@ a commit index begins anew: a start term=2 entries=[[1,1,['a','b','c']],[2,2,20]
 a later leader replaces an entry: a stored entries=[[3,2,30]]; B_ASKS; c stored term=3 vote=[3,'b']; b propose term=3; a stored entries=[[3,3,null]]
 followers commit without the leader: c stored term=2 entries=[[2,2,20],[3,2,30]]; c ack term=2 last=3; b stored entries=[[3,2,30]]; b ack term=2 last=3; a commit last=3
 a member belongs to another kind: b start term=2 snapshot=[2,2] entries=[] state='follower'; b commit last=2 voters=['b'] entry=[2,2,0]
-another kind has other members: a status commit=[2,2]; a read key='x' term='none'; a commit last=2 id={} lease=5 reports=1
+another kind has other members: a status commit=[2,2]; a lookup term='none' id={} lease=5
 a new leader restates its voters: a stored entries=[[3,2,['a','b']]]; b stored entries=[[3,2,['a','b']]]; b stored term=3 vote=[3,'b']; b ask term=3 last=[3,2]; b stored entries=[[4,3,['a','b']]]
 a new leader ends joint consensus: a stored entries=[[3,2,[['a','b','c'],['b','d']]]]; b stored entries=[[3,2,[['a','b','c'],['b','d']]]]; b ack term=2 last=3; d stored entries=[[2,2,20],[3,2,[['a','b','c'],['b','d']]]]; d ack term=2 last=3; b stored term=3 vote=[3,'b']; b stored entries=[[4,3,['b','d']]]
 a loser stores the winner: c stored term=2 vote=[2,'c']; c ask term=2 last=[1,1]; c stored vote=[2,'a']

@@ -11,7 +11,6 @@ mod micro_op;
 mod operation;
 mod operation_view;
 mod pairing_error;
-mod passed_over;
 pub(crate) mod rewrite_operations;
 mod value_store;
 pub(crate) mod value_tokens;
@@ -29,10 +28,8 @@ pub use micro_op::{MicroOp, MicroOps};
 pub use operation::{Moment, Operation, Outcome};
 pub use operation_view::Row;
 pub use pairing_error::PairingError;
-pub use passed_over::{Meaning, Suspect};
 
 use interner::{ABSENT, Interner, NULL};
-pub(crate) use passed_over::{Mark, PassedOver};
 use value_store::ValueStore;
 use value_tokens::{Token, Tokens};
 
@@ -119,6 +116,8 @@ impl<'a> From<&'a OpEvent> for Record<'a> {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Dialect {
+    /// It is a table or home-made JSON, of which no part may be passed over.
+    pub is_of_records: bool,
     /// It is written in Go, where unset values are `""` or 0.
     pub has_zero_values: bool,
     /// Reads return `[version, value]`, and a compare-and-set is given `[version, value]`.
@@ -152,9 +151,11 @@ pub struct History {
     pub faults: Vec<FaultEvent>,
     /// Notes for the user on how the reader interpreted the input.
     pub notes: Vec<String>,
-    /// What of the input is missing or was not understood, and could hide a violation; a clause each. Any of these makes a
-    /// pass weak.
+    /// What of the input is missing or was not understood, and could hide a violation; a clause each. With any of these, a
+    /// history does not pass.
     pub doubts: Vec<String>,
+    /// The members that were passed over, as Jepsen's tools would, although nothing says that they mean nothing.
+    pub not_read: Vec<String>,
     /// The function of each event of another tool's nemesis, after its position as it was read.
     pub nemesis: Vec<(u32, String)>,
     pub(crate) dialect: Dialect,
@@ -187,7 +188,8 @@ pub struct History {
     error: FxHashMap<u32, u32>,
     /// The operations that the test marked as final.
     finals: FxHashSet<u32>,
-    pub(crate) passed_over: PassedOver,
+    /// The columns that the user ignores, which holds for the members inside its values too.
+    pub(crate) ignored: Vec<String>,
 }
 
 impl History {

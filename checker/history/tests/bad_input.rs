@@ -121,10 +121,8 @@ fn bytes_that_are_no_text_are_refused() {
     assert_eq!(refusal(not_utf8), "line 1, column 36: invalid unicode code point");
     let not_utf8 = b"{:process 0, :type :invoke, :f \"a\xffb\"}";
     assert_eq!(refusal(not_utf8), "line 1, column 32: not UTF-8");
-    // What begins as UTF-16 has to be it to the end.
-    let mut utf16: Vec<u8> = INVOKED.encode_utf16().flat_map(u16::to_le_bytes).collect();
-    utf16.extend([0x00, 0xdc]);
-    assert!(refusal(&utf16).contains("half a character"));
+    let utf16: Vec<u8> = INVOKED.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    assert!(refusal(&utf16).contains("byte-order mark"));
     assert!(refusal(b"JEPSEN\0\0").contains("give the `history.edn` beside it"));
     assert!(refusal(b"PK\x03\x04").contains("save the sheet as CSV UTF-8"));
     assert_eq!(
@@ -132,7 +130,7 @@ fn bytes_that_are_no_text_are_refused() {
         "line 1: is compressed with xz: of compressed files, only gzip and zstd are read"
     );
     assert!(refusal(&[0x1f, 0x8b, 9, 0, 0]).contains("can't be read"));
-    for nothing in [&b"\0\0\0\0"[..], b"\x7fELF\x02", b"<html>", b"x"] {
+    for nothing in [&b"\x7fELF\x02"[..], b"<html>", b"x"] {
         assert!(refusal(nothing).contains("does not look like a history"));
     }
 }

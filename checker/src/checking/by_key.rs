@@ -85,7 +85,7 @@ pub(super) fn judge_groups<'h>(
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Result<ByKey<'h>, InputError> {
     let registration = registry::of(model, options);
-    let algorithms = registration.algorithms(options.engine);
+    let algorithms = registration.algorithms(options);
     let object = |place: usize, specification| {
         let (key, operations) = groups.get(place);
         Object::new(history, key, operations, specification, algorithms, stop)
@@ -291,7 +291,7 @@ impl ByKey<'_> {
 
     /// The operations for `Findings::wrong_answers`.
     pub(super) fn wrong_answers(&self, stop: &(dyn Fn() -> bool + Sync)) -> Vec<OpId> {
-        let algorithms = self.registration.algorithms(self.options.engine);
+        let algorithms = self.registration.algorithms(&self.options);
         let mut wrong = Vec::new();
         for &Key { place, origin, .. } in &self.kept {
             let KeyOutcome::Violated(violation) = &self.judgements[place].outcome else {
@@ -342,7 +342,7 @@ impl ByKey<'_> {
 
     fn anomalies(&mut self, stop: &(dyn Fn() -> bool + Sync)) -> Vec<Anomaly> {
         let budget = budget(&self.options, stop);
-        let algorithms = self.registration.algorithms(self.options.engine);
+        let algorithms = self.registration.algorithms(&self.options);
         let mut kept = std::mem::take(&mut self.kept).into_iter().peekable();
         // The severity of a violation depends on all keys, if there is time to set up those that were not kept.
         let (mut objects, mut judgements) = (Vec::new(), Vec::new());

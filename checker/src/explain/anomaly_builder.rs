@@ -27,6 +27,8 @@ const PARTIALS_MAX: usize = 3;
 const PARTIAL_CONFIGURATIONS_MAX: u64 = 1_000_000;
 /// The most edges shown of a counterexample that is too large for finding out which of them matter.
 const EDGES_MAX: usize = 40;
+/// A counterexample with more operations gives way to two that contradict each other.
+const SHOWN_MAX: usize = 5;
 
 /// Explains a violation by its minimal entries. The story holds the claims that the anomaly has in words.
 pub(crate) fn anomaly(
@@ -97,6 +99,29 @@ pub(crate) fn anomaly(
         confirmed,
         blind: blind.clone(),
         minimal: *is_minimal,
+        ..Anomaly::default()
+    };
+    let Some([first, second]) = story.pair.filter(|_| core.len() > SHOWN_MAX) else {
+        return (anomaly, story);
+    };
+    let [before, after] = [first, second].map(|it| history.operation(it));
+    let in_real_time = (before.deadline().is_some_and(|it| it < after.invoked.position)).then(|| Edge {
+        before: first,
+        after: second,
+        why: clock.before(before, after),
+        kind: EdgeKind::RealTime,
+        key: None,
+    });
+    let anomaly = Anomaly {
+        story: words::paragraph(object, &story),
+        operations: vec![first.min(second), first.max(second)],
+        culprit: second,
+        prefix_events: after.deadline().map_or(0, |it| it + 1).max(anomaly.prefix_events),
+        edges: Vec::from_iter(in_real_time),
+        name: anomaly.name,
+        key: anomaly.key,
+        initial: anomaly.initial,
+        minimal: true,
         ..Anomaly::default()
     };
     (anomaly, story)

@@ -256,12 +256,15 @@ pub(crate) struct Story {
     /// What the object is called: `queue`, `lock`.
     pub(crate) noun: &'static str,
     pub(crate) claims: Vec<Claim>,
+    /// Two operations that contradict each other whatever the others did, in the order of their ends.
+    pub(super) pair: Option<[OpId; 2]>,
 }
 
 impl Story {
     pub(super) fn new(kind: AnomalyKind, claims: impl IntoIterator<Item = Claim>) -> Story {
         Story {
             kind,
+            pair: None,
             noun: "object",
             claims: claims.into_iter().collect(),
         }

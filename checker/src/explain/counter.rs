@@ -1,11 +1,18 @@
 //! Explains violations of counters: a count that the changes can't have produced.
 
+use std::ops::RangeInclusive;
+
 use partita_history::Value;
 
 use super::claim::{Claim, Measure, Said, Story};
 use super::explainer::{Explainer, by_end, may_come_between, precedes};
 use crate::subhistory::Entry;
 use crate::verdict::AnomalyKind;
+
+/// Each try looks at all changes.
+const PAIRS_MAX: usize = 64;
+/// Nobody follows a counterexample with more operations.
+const CORE_MAX: usize = 16;
 
 struct Counter<'t, 'a> {
     explainer: &'t Explainer<'a>,
@@ -42,10 +49,29 @@ pub(crate) fn explain(explainer: &Explainer<'_>) -> Option<Story> {
     let suspects = explainer.suspects();
     let first =
         |template: &dyn Fn(&Entry) -> Option<Story>| suspects.iter().find_map(|entry| template(entry));
-    first(&|entry| this.too_large(entry))
+    let story = first(&|entry| this.too_large(entry))
         .or_else(|| first(&|entry| this.too_small(entry)))
         .or_else(|| first(&|second| first(&|entry| this.backwards(entry, second))))
-        .or_else(|| first(&|a| this.changes.iter().find_map(|(b, _)| this.same_count(a, b))))
+        .or_else(|| first(&|a| this.changes.iter().find_map(|(b, _)| this.same_count(a, b))));
+    // A count that is too low rests on all the changes before it.
+    let is_short = |it: &Story| it.pair.is_some() || explainer.core.len() <= CORE_MAX;
+    let Some(mut by_two) = (!story.as_ref().is_some_and(is_short))
+        .then(|| this.among_all())
+        .flatten()
+    else {
+        return story;
+    };
+    if let Some(loss) =
+        story.filter(|it| matches!(it.kind, AnomalyKind::LostIncrement | AnomalyKind::LostChange))
+    {
+        by_two.kind = loss.kind;
+        (by_two.claims).extend(
+            loss.claims
+                .into_iter()
+                .filter(|it| matches!(it, Claim::ShortInTheEnd { .. })),
+        );
+    }
+    Some(by_two)
 }
 
 impl Counter<'_, '_> {
@@ -161,35 +187,85 @@ impl Counter<'_, '_> {
                     until: second.id,
                 },
             ];
-            Story::new(AnomalyKind::CounterWentBackwards, claims)
+            Story {
+                pair: Some([first.id, second.id]),
+                ..Story::new(AnomalyKind::CounterWentBackwards, claims)
+            }
         })
     }
 
-    /// Two increments that made the same count.
+    /// After a rollback, the counterexample has all the changes that lead up to it, and the two that tell the story are anywhere.
+    fn among_all(&self) -> Option<Story> {
+        let entries = self.explainer.object.entries.iter();
+        let mut counted = Vec::from_iter(entries.filter(|it| self.count(it).is_some()));
+        counted.sort_by_key(|it| it.deadline);
+        // The largest count among the first that ended.
+        let largest = Vec::from_iter(counted.iter().scan(None, |most: &mut Option<&Entry>, &it| {
+            *most = most
+                .filter(|most| self.count(most) >= self.count(it))
+                .or(Some(it));
+            *most
+        }));
+        let fallen = counted.iter().filter_map(|&second| {
+            let first = *largest[..counted.partition_point(|it| precedes(it, second))].last()?;
+            (self.count(first) > self.count(second)).then_some((first, second))
+        });
+        let story = fallen
+            .take(PAIRS_MAX)
+            .find_map(|(first, second)| self.backwards(first, second));
+        story.or_else(|| {
+            counted.retain(|it| self.passed(it).is_some());
+            counted.sort_by_key(|it| self.count(it));
+            let overlapping = counted.windows(2).filter(|it| self.overlap(it[0], it[1]));
+            overlapping
+                .take(PAIRS_MAX)
+                .find_map(|it| self.same_count(it[0], it[1]))
+        })
+    }
+
+    /// The counts that an increment has added: those after the one before it, up to its own.
+    fn passed(&self, entry: &Entry) -> Option<RangeInclusive<i128>> {
+        let (class, count) = (self.explainer.class(entry), self.count(entry)?);
+        match class.argument {
+            Value::Int(amount @ 1..) if class.action == "add" => Some(count - i128::from(amount) + 1..=count),
+            _ => None,
+        }
+    }
+
+    fn overlap(&self, a: &Entry, b: &Entry) -> bool {
+        let both = self.passed(a).zip(self.passed(b));
+        a.id != b.id && both.is_some_and(|(a, b)| a.start() <= b.end() && b.start() <= a.end())
+    }
+
+    /// Two increments that made the same count, or passed it.
     fn same_count(&self, a: &Entry, b: &Entry) -> Option<Story> {
-        if a.id == b.id || self.count(a)? != self.count(b)? {
+        if !self.overlap(a, b) {
             return None;
         }
+        let law = match self.count(a) == self.count(b) {
+            true => "two increments can't make the same count, since each counts itself",
+            false => {
+                "both were increments, and the one with the larger count added more than the difference, so it has missed the other"
+            }
+        };
         let [first, second] = by_end(a, b);
         let since = if a.invoked < b.invoked { a } else { b };
-        let is_increment = |it: &Entry| {
-            self.changes
-                .iter()
-                .any(|(change, amount)| change.id == it.id && *amount > 0)
-        };
         let excuses =
             |&(change, amount): &(&Entry, i128)| amount < 0 && may_come_between(change, since, second);
-        (is_increment(a) && is_increment(b) && !self.changes.iter().any(excuses)).then(|| {
+        (!self.changes.iter().any(excuses)).then(|| {
             let claims = [
                 Claim::answer(first.id, self.said(first)),
                 Claim::answer(second.id, self.said(second)),
-                Claim::Law("two increments can't make the same count, since each counts itself"),
+                Claim::Law(law),
                 Claim::NotDecreased {
                     since: since.id,
                     until: second.id,
                 },
             ];
-            Story::new(AnomalyKind::TwoIncrementsToOneCount, claims)
+            Story {
+                pair: Some([first.id, second.id]),
+                ..Story::new(AnomalyKind::TwoIncrementsToOneCount, claims)
+            }
         })
     }
 }

@@ -4,6 +4,7 @@ use partita_history::Value;
 
 use super::claim::{Claim, Said, Story};
 use super::explainer::{Explainer, by_end, may_come_between, precedes};
+use crate::models::fenced_lock::{has_lease, may_expire, process_of};
 use crate::specification::OpClass;
 use crate::subhistory::Entry;
 use crate::verdict::AnomalyKind;
@@ -28,7 +29,14 @@ pub(crate) fn fenced_lock(explainer: &Explainer<'_>) -> Option<Story> {
     let suspects = explainer.suspects();
     let backwards = |entry: &&Entry| token_backwards(explainer, entry, &suspects);
     let story = suspects.iter().find_map(backwards).map(|story| story.of("lock"));
-    story.or_else(|| with_owner(explainer, false))
+    story.or_else(
+        || match suspects.iter().any(|it| has_lease(&explainer.class(it).argument)) {
+            // Any release is possible then.
+            true => (suspects.iter())
+                .find_map(|it| Some(held_by_two(explainer, it, &suspects, false)?.of("lock"))),
+            false => with_owner(explainer, false),
+        },
+    )
 }
 
 /// What nobody in particular holds: a lock, or the permits of a semaphore.
@@ -169,7 +177,7 @@ fn released_too_often(explainer: &Explainer<'_>, entry: &Entry) -> Option<Story>
 fn may_end(explainer: &Explainer<'_>, release: &Entry, acquire: &Entry) -> bool {
     let (release, acquire) = (explainer.class(release), explainer.class(acquire));
     match (release.action, &acquire.result) {
-        ("release", _) => release.argument == acquire.argument,
+        ("release", _) => release.argument == *process_of(&acquire.argument),
         ("release token", Value::Int(token)) => release.argument == Value::Int(*token),
         ("release token", _) => true,
         _ => false,
@@ -184,10 +192,11 @@ fn held_by_two(
     may_again: bool,
 ) -> Option<Story> {
     let can_follow = |a: &Entry, b: &Entry| {
+        let is_release =
+            |it: &Entry| releases(explainer, it) && may_end(explainer, it, a) && may_come_between(it, a, b);
         !precedes(b, a)
-            && explainer.prefix.iter().any(|other| {
-                releases(explainer, other) && may_end(explainer, other, a) && may_come_between(other, a, b)
-            })
+            && (may_expire(&explainer.class(a).argument, &explainer.class(b).argument)
+                || explainer.prefix.iter().any(is_release))
     };
     let completed = |entry: &Entry| acquires(explainer, entry) && entry.deadline.is_some();
     let whose = |entry: &Entry| &explainer.class(entry).argument;
@@ -206,7 +215,15 @@ fn held_by_two(
             by: second.id,
         },
     ];
-    Some(Story::new(AnomalyKind::LockHeldTwice, claims))
+    let expiry = match has_lease(whose(first)) {
+        true => Some("its lease had not run out"),
+        false => token(explainer, first)
+            .map(|_| "this test states no lease, so it rules out that the lock had expired"),
+    };
+    Some(Story::new(
+        AnomalyKind::LockHeldTwice,
+        claims.into_iter().chain(expiry.map(Claim::Law)),
+    ))
 }
 
 /// More releases of what one acquired than there can have been acquisitions of it.

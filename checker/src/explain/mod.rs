@@ -59,6 +59,10 @@ fn story(
     };
     let named = match core.len() <= SMALL {
         true => template(&explainer).or_else(|| missed_write::explain(&explainer)),
+        // A count rests on all changes before it, so its counterexample is large however well it was minimised.
+        false if object.specification.facts().model == crate::models::counter::MODEL.name => {
+            template(&explainer)
+        }
         false => register::explain_one_read(&explainer),
     };
     let mut story = named.unwrap_or_else(|| {

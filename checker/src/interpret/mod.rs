@@ -3,7 +3,7 @@
 //! [`check`](crate::check) takes a history literally: each function has one name, and values are compared exactly. Other
 //! tools use other names (`get`, `lock`), put keys into values, return numbers as text, and drain a queue in one operation.
 //! [`interpret`] normalises such a history, chooses a model if none was named, and reports what it assumed ([`Note`],
-//! [`History::notes`]). If the verdict is then invalid, [`alternatives`] lists the assumptions that would make it valid.
+//! [`History::notes`]). If it has chosen the model, [`rival`] finds one that fits as well and disagrees.
 
 mod batched_removals;
 mod call_mismatch;
@@ -15,11 +15,12 @@ mod model_mismatch;
 mod nested_type_coercion;
 mod non_register_detection;
 mod not_found_results;
+mod result_members;
+mod rivals;
 mod telling_failures;
 mod transaction_model_choice;
 mod type_coercion;
 mod unread_parts;
-mod valid_if_hints;
 
 use std::collections::BTreeSet;
 
@@ -33,7 +34,8 @@ use crate::{kafka_log, revisions};
 pub use self::model_choice::fitting;
 pub use self::model_mismatch::ModelMismatch;
 pub use self::not_found_results::zero_value;
-pub use self::valid_if_hints::{Alternative, alternatives};
+pub use self::result_members::{take_member, take_results_for_counts};
+pub use self::rivals::rival;
 
 /// An assumption that [`interpret`] made.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -158,7 +160,7 @@ fn normalise(
         |model| model.name == kafka_log::NAME,
     ) {
         notes.extend(model.is_none().then_some(Note::Model(kafka_log::NAME)));
-        unread_parts::members(&mut history, &kafka_log::MODEL)?;
+        unread_parts::members(&history, &kafka_log::MODEL)?;
         if converts_types {
             notes.extend(nested_type_coercion::of_log(&mut history)?);
         }
@@ -166,7 +168,7 @@ fn normalise(
     }
     if let Some(found) = revisions::model_for(&history, model) {
         notes.extend(model.is_none().then_some(Note::Model(found.name)));
-        unread_parts::members(&mut history, found)?;
+        unread_parts::members(&history, found)?;
         if converts_types {
             notes.extend(nested_type_coercion::of_revisions(&mut history)?);
         }
@@ -198,7 +200,11 @@ fn normalise(
     let shown = conditional_writes::settle(&mut history, named, options)?;
     not_found_results::deletes(&mut history, shown, options, &mut notes)?;
     let shown = non_register_detection::versions(&mut history, shown)?;
+    result_members::take_tokens(&mut history, shown)?;
     let mut model = model_choice::choose(&history, shown, options)?;
+    if named.is_none() {
+        result_members::refuse_objects_as_ids(&history, model)?;
+    }
     let specification = (model.specification)(options);
     let functions = specification.functions();
     rename(&mut history, functions, &mut notes)?;
@@ -208,6 +214,8 @@ fn normalise(
     history = until_empty(history, functions, &mut notes)?;
     if converts_types {
         notes.extend(type_coercion::settle(&mut history, options)?);
+        // By Maelstrom's rules, a failure says nothing.
+        telling_failures::cas_of_other_values(&mut history, model)?;
     }
     non_register_detection::has_values(&history, model, options)?;
     call_mismatch::values(&history, &*specification)?;

@@ -108,9 +108,10 @@ pub(super) fn choose(
     let set = fitting
         .iter()
         .find(|model| is_unread_set && model.name == grow_only_set::MODEL.name);
-    let fenced = fitting
-        .iter()
-        .find(|model| model.name == fenced_lock::MODEL.name && has_fencing_tokens(history, functions(model)));
+    let fenced = fitting.iter().find(|model| {
+        model.name == fenced_lock::MODEL.name
+            && (options.lease.is_some() || has_fencing_tokens(history, functions(model)))
+    });
     // The other models with these functions would pass over the offsets.
     let has_offsets = || {
         let mut ended = history.operations().filter(|it| it.outcome == Outcome::Ok);
@@ -151,36 +152,31 @@ pub(super) fn choose(
     })
 }
 
-/// Whether acquires return numbers that grow for each lock, and releases hand them back. Ids of leases don't grow, and
-/// times are not handed back. A few exceptions are allowed, as they are the violations to find.
+/// Whether acquires return numbers that grow for each lock, which the ids of leases don't. A few exceptions are allowed, as they are the
+/// violations to find.
 fn has_fencing_tokens(history: &History, functions: &[Function]) -> bool {
     const CASES_PER_EXCEPTION: usize = 10;
-    let is_rule = |cases: &[bool]| {
-        !cases.is_empty()
-            && CASES_PER_EXCEPTION * cases.iter().filter(|&&holds| !holds).count() <= cases.len()
-    };
     let is_acquire = |f: &str| functions.iter().any(|it| it.name == "acquire" && it.is_called(f));
-    let (mut acquires, releases): (Vec<_>, Vec<_>) = history
-        .rows()
-        .filter(|it| it.outcome() == Outcome::Ok)
-        .partition(|it| is_acquire(it.f()));
+    let mut acquires = Vec::from_iter(
+        history
+            .rows()
+            .filter(|it| it.outcome() == Outcome::Ok && is_acquire(it.f())),
+    );
     // Those who wait for a lock need not get it in the order of their calls.
     acquires.sort_by_key(|it| it.completed().map(|end| end.position));
-    let (mut last, mut granted, mut grows) = (FxHashMap::default(), FxHashSet::default(), Vec::new());
+    let (mut last, mut grows) = (FxHashMap::default(), Vec::new());
     for it in acquires.into_iter().map(|it| it.operation()) {
         let Value::Int(token) = *it.output else { continue };
         // The model's tokens begin at 1, and the lock chooses them.
         if token < 1 || it.input == it.output {
             return false;
         }
-        granted.insert((it.key, it.output));
         grows.extend(last.insert(it.key, token).map(|before| before < token));
     }
-    let handed_back: Vec<bool> = releases
-        .into_iter()
-        .map(|it| granted.contains(&(it.operation().key, it.input())))
-        .collect();
-    is_rule(&grows) && is_rule(&handed_back)
+    let exceptions = grows.iter().filter(|&&it| !it).count();
+    !grows.is_empty()
+        && CASES_PER_EXCEPTION * exceptions <= grows.len()
+        && !history.may_pass_over("acquire.result")
 }
 
 /// Whether reads return several `[key, value]`, and some of them what nobody wrote as it stands: as of registers that are

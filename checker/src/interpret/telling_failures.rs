@@ -1,6 +1,6 @@
-//! Reads failures whose error is an answer about the object: "the queue is empty", or "no such key" to a compare-and-set.
+//! Reads failures whose error is an answer about the object: "the queue is empty", or "no such key" and "mismatch" to a compare-and-set.
 
-use partita_history::format::{is_empty_collection, is_no_such_key};
+use partita_history::format::{is_empty_collection, is_no_such_key, is_other_value};
 use partita_history::{History, Outcome, PairingError, Row, Value, counted};
 
 use super::not_found_results::{errors_of_the_service, is_blank, name_without_level, zero_value};
@@ -36,6 +36,28 @@ pub(super) fn empty_collections(history: &mut History, functions: &[Function]) -
         ));
     }
     Ok(())
+}
+
+/// Takes a compare-and-set that was refused for its value for one that has met another.
+pub(super) fn cas_of_other_values(history: &mut History, model: &Model) -> Result<(), PairingError> {
+    if name_without_level(model) != cas_register::MODEL.name {
+        return Ok(());
+    }
+    let failed = history
+        .rows()
+        .filter(|it| it.outcome() == Outcome::Fail && it.f() == "cas" && it.operation().observed.is_none());
+    let refused = Vec::from_iter(
+        failed
+            .filter(|it| it.error().is_some_and(is_other_value))
+            .map(|it| it.id()),
+    );
+    let count = counted(refused.len() as u64, "operation");
+    let note =
+        format!("a mismatch is an answer: taken for a compare-and-set that met another value ({count})");
+    history.notes.extend((!refused.is_empty()).then_some(note));
+    refused
+        .into_iter()
+        .try_for_each(|id| history.restate_refusal(id, None))
 }
 
 /// Takes a compare-and-set that was refused for a missing key for one that saw nothing.

@@ -80,7 +80,7 @@ fn a_table_of_an_ordered_map_has_a_column_for_each_argument() {
             ..format::Options::default()
         };
         let history = format::read(text.as_bytes(), None, &options).unwrap();
-        assert_eq!(history.not_read(), [""; 0]);
+        assert_eq!(history.not_read, [""; 0]);
         let (verdict, model, _) = judge_plainly(history);
         assert_eq!(model, "ordered-map");
         verdict
@@ -90,20 +90,6 @@ fn a_table_of_an_ordered_map_has_a_column_for_each_argument() {
     assert_eq!(table("[]", "get,s,b,,,,,key b not found"), Verdict::Invalid);
     assert_eq!(table(right, "get,s,a,,,,,key a not found"), Verdict::Invalid);
     assert_eq!(table(right, "delete,s,a,,,,,not found"), Verdict::Invalid);
-}
-
-#[test]
-fn a_counter_that_only_grows_is_not_said_to_have_begun_below_zero() {
-    let counter = Model::by_name("counter").unwrap();
-    for (amount, count, is_advised) in [("2", "0", false), ("2", "9", true), ("-2", "-5", true)] {
-        let history = one_by_one(&[("add", amount, amount), ("read", "null", count)]);
-        let found = alternatives(&history, counter, &Options::default(), &|| false);
-        assert_eq!(
-            found.contains(&Alternative::Before),
-            is_advised,
-            "{amount}, {count}"
-        );
-    }
 }
 
 #[test]
@@ -377,11 +363,8 @@ fn a_lock_that_its_holder_took_again_is_distinguished_from_a_broken_one() {
         let (verdict, Interpreted { history, model, .. }) =
             judge(file("reentrant-lock.edn"), named, &options);
         assert_eq!(verdict, Verdict::Invalid);
-        assert_eq!(
-            alternatives(&history, model, &options, &|| false),
-            [Alternative::Model("reentrant-mutex")],
-            "{named:?}"
-        );
+        let rival = rival(&history, (model, verdict), &options, &|| false);
+        assert_eq!(rival.unwrap().name, "reentrant-mutex", "{named:?}");
     }
 }
 
@@ -425,15 +408,10 @@ fn a_drain_takes_each_item() {
 }
 
 #[test]
-fn initial_data_is_reported_as_the_explanation() {
+fn initial_data_can_be_stated() {
     let options = Options::default();
-    let (verdict, Interpreted { history, model, .. }) =
-        judge(file("leftover-from-last-run.jsonl"), None, &options);
+    let (verdict, Interpreted { history, .. }) = judge(file("leftover-from-last-run.jsonl"), None, &options);
     assert_eq!(verdict, Verdict::Invalid);
-    assert_eq!(
-        alternatives(&history, model, &options, &|| false),
-        [Alternative::Before]
-    );
     let with = |before| Options {
         before,
         ..Options::default()
@@ -446,7 +424,7 @@ fn initial_data_is_reported_as_the_explanation() {
     assert_eq!(judge(history, None, &with(other)).0, Verdict::Invalid);
     // A read that is stale is stale, whatever was there before.
     let stale = one_by_one(&[("write", "1", "1"), ("write", "2", "2"), ("read", "null", "1")]);
-    assert_eq!(alternatives(&stale, model, &options, &|| false), []);
+    assert_eq!(judge(stale, None, &with(InitialState::Any)).0, Verdict::Invalid);
 }
 
 #[test]

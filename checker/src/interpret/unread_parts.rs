@@ -1,7 +1,9 @@
-//! Finds the parts of arguments and results that a model passes over. [`Unread`] judges them, as it does columns.
+//! Finds the parts of arguments and results that a model passes over. They are [refused](unread), as columns are.
 
-use partita_history::format::unread::{Place, Unread};
-use partita_history::{History, Operation, Outcome, Row, Value};
+use std::collections::BTreeMap;
+
+use partita_history::format::{self, unread};
+use partita_history::{History, OpId, Operation, Outcome, Row, Value};
 
 use super::model_mismatch::ModelMismatch;
 use crate::input_error::InputError;
@@ -102,8 +104,8 @@ fn others(value: &Value, shape: &Shape, path: &mut String, visit: &mut impl FnMu
 }
 
 /// For the models of revisions and logs, whose values have members.
-pub(super) fn members(history: &mut History, model: &Model) -> Result<(), ModelMismatch> {
-    let (mut unread, mut path) = (Unread::default(), String::new());
+pub(super) fn members(history: &History, model: &Model) -> Result<(), ModelMismatch> {
+    let (mut unread, mut path) = (BTreeMap::new(), String::new());
     for row in history.rows() {
         let Some((argument, result)) = shapes(model, row.f()) else {
             continue;
@@ -111,8 +113,8 @@ pub(super) fn members(history: &mut History, model: &Model) -> Result<(), ModelM
         "input".clone_into(&mut path);
         others(row.input(), argument, &mut path, &mut |name, value| {
             // An option that is 0 or false is not set.
-            if !matches!(value, Value::Int(0) | Value::Bool(false)) {
-                unread.add(row.id(), name, Place::InArgument, value, false);
+            if !matches!(value, Value::Null | Value::Int(0) | Value::Bool(false)) {
+                unread.entry(name.to_owned()).or_insert(row.id());
             }
         });
         if row.outcome() == Outcome::Ok {
@@ -121,8 +123,8 @@ pub(super) fn members(history: &mut History, model: &Model) -> Result<(), ModelM
                 let asked = name
                     .strip_prefix("result.")
                     .and_then(|name| row.input().get(name));
-                if asked != Some(value) {
-                    unread.add(row.id(), name, Place::InResult, value, false);
+                if asked != Some(value) && !value.is_null() {
+                    unread.entry(name.to_owned()).or_insert(row.id());
                 }
             });
         }
@@ -132,7 +134,7 @@ pub(super) fn members(history: &mut History, model: &Model) -> Result<(), ModelM
     } else {
         "revisions"
     };
-    judge(
+    refuse(
         unread,
         history,
         &format!(
@@ -142,8 +144,7 @@ pub(super) fn members(history: &mut History, model: &Model) -> Result<(), ModelM
     )
 }
 
-/// For models with a specification: a result, or the argument of a read, is passed over if the operation means the same
-/// without it.
+/// For models with a specification: a result, or the argument of a read, is passed over if the operation means the same without it.
 pub(super) fn values(
     history: &mut History,
     model: &Model,
@@ -153,65 +154,82 @@ pub(super) fn values(
     if !model.has_specification() || !is_built_in(model.name) {
         return Ok(());
     }
-    let mut unread = Unread::default();
-    let results = history.functions().into_iter().map(|f| (f, Place::Result));
-    for (f, place) in results.chain([("read", Place::Argument)]) {
-        let is_result = place == Place::Result;
-        let part = |row| {
-            if is_result {
-                Row::output(row)
-            } else {
-                Row::input(row)
-            }
-        };
-        let is_passed_over = |row: Row<'_>| {
-            let with = row.operation();
-            let without = match is_result {
-                true => Operation {
-                    output: &Value::Null,
-                    ..with
-                },
-                false => Operation {
-                    input: &Value::Null,
-                    ..with
-                },
+    let is_same_without = |with: Operation<'_>, without: Operation<'_>| matches!(specification.classify(&with), class @ Ok(Some(_)) if class == specification.classify(&without));
+    let (mut unread, mut results) = (BTreeMap::new(), BTreeMap::new());
+    for f in history.functions() {
+        let is_ended =
+            |it: &Row<'_>| it.f() == f && it.outcome() == Outcome::Ok && it.input_micro_ops().is_none();
+        let rows = history
+            .rows()
+            .filter(is_ended)
+            .filter(|it| it.input() != it.output());
+        let mut operations = rows.map(|it| (it.id(), it.operation()));
+        if f == "read" {
+            // Generators give a read a plain value that nobody uses. An object may ask for an older state.
+            let asks_more = |&(_, it): &(OpId, Operation<'_>)| {
+                matches!(it.input, Value::Map(map) if !map.entries().is_empty())
+                    && is_same_without(
+                        it,
+                        Operation {
+                            input: &Value::Null,
+                            ..it
+                        },
+                    )
             };
-            matches!(specification.classify(&with), class @ Ok(Some(_)) if class == specification.classify(&without))
-        };
-        let rows = || {
-            history
-                .rows()
-                .filter(|it| it.f() == f && it.outcome() == Outcome::Ok && it.input_micro_ops().is_none())
-        };
-        let says_more = |&it: &_| {
-            let is_empty = matches!(part(it), Value::Null | Value::Int(0))
-                || matches!(part(it), Value::Str(text) if text.is_empty());
-            // A read of several registers names them, and so does its result.
-            let is_template = !is_result
-                && matches!(
-                    (Row::input(it), Row::output(it)),
-                    (Value::List(_), Value::List(_))
-                );
-            !is_empty && !is_template && Row::input(it) != Row::output(it)
-        };
-        let mut telling = rows().filter(says_more).peekable();
-        if (f != "read" || !is_result) && telling.peek().is_some() && telling.all(is_passed_over) {
-            let name = format!("{f}.{}", if is_result { "result" } else { "argument" });
-            rows().for_each(|it| unread.add(it.id(), &name, place, part(it), false));
+            unread.extend(
+                operations
+                    .find(asks_more)
+                    .map(|it| ("read.argument".to_owned(), it.0)),
+            );
+            continue;
         }
+        let mut telling = operations
+            .filter(|it| !is_acknowledgement(it.1.output))
+            .peekable();
+        let first = telling.peek().map(|it| it.0);
+        if telling.all(|(_, it)| {
+            is_same_without(
+                it,
+                Operation {
+                    output: &Value::Null,
+                    ..it
+                },
+            )
+        }) {
+            results.extend(first.map(|it| (format!("{f}.result"), it)));
+        }
+    }
+    results.retain(|name, _| !history.may_pass_over(name));
+    match history.dialect().is_of_records {
+        true => unread.extend(results),
+        false => history.not_read.extend(results.into_keys()),
     }
     let remedy = format!(
         "the model `{}` has no use for it, so name another, or record a write that saw a value as a `cas`",
         model.name
     );
-    judge(unread, history, &remedy)
+    refuse(unread, history, &remedy)
 }
 
-fn judge(unread: Unread, history: &mut History, remedy: &str) -> Result<(), ModelMismatch> {
-    unread
-        .judge(history, remedy)
-        .map_err(|(id, message)| ModelMismatch::Function {
-            error: InputError::new(id, &history.operation(id), message),
-            fitting: Vec::new(),
-        })
+/// Whether a result says no more than that the operation was done.
+fn is_acknowledgement(result: &Value) -> bool {
+    match result {
+        Value::Null | Value::Int(0) | Value::Bool(true) => true,
+        Value::Str(word) => word.is_empty() || format::outcome_named(word) == Some(Outcome::Ok),
+        Value::Map(map) => map.entries().is_empty(),
+        _ => false,
+    }
+}
+
+/// `unread` has each name with its first operation.
+fn refuse(mut unread: BTreeMap<String, OpId>, history: &History, remedy: &str) -> Result<(), ModelMismatch> {
+    unread.retain(|name, _| !history.may_pass_over(name));
+    let Some(&id) = unread.values().min() else {
+        return Ok(());
+    };
+    let message = unread::refusal(&Vec::from_iter(unread.keys()), remedy);
+    Err(ModelMismatch::Function {
+        error: InputError::new(id, &history.operation(id), message),
+        fitting: Vec::new(),
+    })
 }

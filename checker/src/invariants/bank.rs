@@ -1,10 +1,12 @@
-//! The invariant of a bank: every read shows the same accounts and the same total, and no negative balance.
+//! The invariants of a bank: every read shows the same accounts and the same total, no negative balance, and only balances that the
+//! transfers allow.
 
 use partita_history::{History, OpId, Value};
 use rustc_hash::FxHashMap;
 
 use super::Found;
 use super::claim::{Claim, Wrong};
+use super::ledger::Ledger;
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker};
 use crate::input_error::InputError;
 use crate::models::bank::MODEL;
@@ -35,6 +37,7 @@ impl HistoryChecker for BankChecker {
 pub(super) fn find(history: &History, context: &CheckContext<'_>) -> Result<Found, InputError> {
     let specification = (MODEL.specification)(context.options);
     let mut firsts: FxHashMap<Option<&Value>, (Value, Option<OpId>)> = FxHashMap::default();
+    let mut ledger = Ledger::new(history, context.options);
     let look = |of, class: OpClass| {
         if let Some((account, balance)) = class.argument.as_pair() {
             let (account, balance) = (account.clone(), balance.clone());
@@ -63,7 +66,7 @@ pub(super) fn find(history: &History, context: &CheckContext<'_>) -> Result<Foun
                 now: sum.clone(),
             }
         } else {
-            return None;
+            return ledger.read(of);
         };
         Some(Claim {
             of,
@@ -72,7 +75,7 @@ pub(super) fn find(history: &History, context: &CheckContext<'_>) -> Result<Foun
         })
     };
     let reason = |reads: usize, wrong: usize, first: Option<&str>| match first {
-        None => format!("All {reads} reads show the same total and no negative balance."),
+        None => format!("All {reads} reads show the same total, and balances that the transfers allow."),
         Some(name) => format!("{wrong} of {reads} reads are impossible ({name})."),
     };
     super::judge(history, &*specification, context.stop, look, reason)

@@ -16,9 +16,24 @@ pub(super) struct Claim {
 
 #[derive(Clone, Debug)]
 pub(super) enum Wrong {
-    NegativeBalance { account: Value, balance: Value },
-    Accounts { before: Value, now: Value },
-    Total { before: Value, now: Value },
+    NegativeBalance {
+        account: Value,
+        balance: Value,
+    },
+    Accounts {
+        before: Value,
+        now: Value,
+    },
+    Total {
+        before: Value,
+        now: Value,
+    },
+    /// It lies beyond the `bound` that `first` and the transfers allow.
+    Balance {
+        account: Value,
+        balance: i128,
+        bound: i128,
+    },
     IdGivenTwice,
     ChangedPayload,
 }
@@ -29,6 +44,7 @@ impl Claim {
             Wrong::NegativeBalance { .. } => AnomalyKind::NegativeBalance,
             Wrong::Accounts { .. } => AnomalyKind::AccountsChanged,
             Wrong::Total { .. } => AnomalyKind::TotalChanged,
+            Wrong::Balance { .. } => AnomalyKind::BalanceAgainstTransfers,
             Wrong::IdGivenTwice => AnomalyKind::IdGivenTwice,
             Wrong::ChangedPayload => AnomalyKind::ChangedPayload,
         }
@@ -58,6 +74,20 @@ impl Claim {
             Wrong::Total { before, now } => {
                 format!(
                     "read {now} in all accounts together, but {had} {before}: transfers don't change the total"
+                )
+            }
+            Wrong::Balance {
+                account,
+                balance,
+                bound,
+            } => {
+                let limit = if balance < bound { "at least" } else { "at most" };
+                let basis = first.map_or("the initial balances".to_owned(), |first| {
+                    format!("what {} had read {}", client_via(first), clock.ended(first))
+                });
+                format!(
+                    "read {balance} in account {account}, but {basis} and the transfers leave {limit} {bound} there: a transfer is missing, or \
+                     was made too often"
                 )
             }
             Wrong::IdGivenTwice => {

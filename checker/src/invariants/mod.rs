@@ -3,6 +3,7 @@
 pub(crate) mod bank;
 mod claim;
 pub(crate) mod echo;
+mod ledger;
 #[cfg(test)]
 mod tests;
 pub(crate) mod unique_ids;

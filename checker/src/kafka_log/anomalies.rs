@@ -3,6 +3,7 @@
 use partita_transactions::AnomalyKind as OfTransactions;
 
 use super::claim::Claim;
+use super::index::Index;
 use crate::collector::{CheckedKind, Collector};
 use crate::verdict::AnomalyKind;
 
@@ -104,11 +105,11 @@ impl CheckedKind for Kind {
 
 impl Kind {
     /// Kafka does not isolate the sends of transactions, and a rebalance may move a subscriber anywhere.
-    pub(super) fn is_allowed(self, has_subscribers: bool) -> bool {
+    pub(super) fn is_allowed(self, index: &Index<'_>) -> bool {
         match self {
             Kind::InternalSendSkip => true,
-            Kind::Cycle { needs_send_order, .. } => needs_send_order,
-            Kind::PollSkip | Kind::NonmonotonicPoll => has_subscribers,
+            Kind::Cycle { needs_send_order, .. } => needs_send_order && index.may_reorder_sends,
+            Kind::PollSkip | Kind::NonmonotonicPoll => index.has_subscribers,
             _ => false,
         }
     }

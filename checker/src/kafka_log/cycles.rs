@@ -1,7 +1,8 @@
 //! Finds cycles of dependencies between operations: G0 and G1c.
 //!
 //! A sender precedes every poller of its message, the sender of the next message of the key, and whatever begins after it has
-//! ended. Kafka interleaves the sends of transactions, so a cycle is a violation only if it needs no edge of the second kind.
+//! ended. Kafka interleaves the sends of transactions, so in a history with transactions a cycle is a violation only if it needs no edge of
+//! the second kind.
 
 use std::collections::VecDeque;
 

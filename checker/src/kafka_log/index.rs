@@ -111,6 +111,8 @@ pub(super) struct Index<'h> {
     /// Whether an operation ended ok, or an ok poll shows that it took effect.
     pub(super) is_committed: Vec<bool>,
     pub(super) has_subscribers: bool,
+    /// Whether offsets need not follow real time. Those of single sends do, but transactions are interleaved.
+    pub(super) may_reorder_sends: bool,
     sent: Vec<Record>,
     polled: Vec<Record>,
     /// Where each operation begins in `sent` and in `polled`, and where the last ends.
@@ -136,6 +138,9 @@ impl<'h> Index<'h> {
             unrecorded: Vec::new(),
             is_committed: Vec::new(),
             has_subscribers: false,
+            may_reorder_sends: history
+                .rows()
+                .any(|it| has_steps(it.f()) && it.input().items().len() > 1),
             sent: Vec::new(),
             polled: Vec::new(),
             starts: vec![(0, 0)],

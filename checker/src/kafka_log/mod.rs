@@ -48,7 +48,7 @@ fn find<'h>(
     go_on()?;
     let messages = lost_and_duplicated::check(index, &final_polls, &mut anomalies);
     let mut kinds = anomalies.groups().iter().map(|group| group.kind);
-    let is_violated = kinds.any(|kind| !kind.is_allowed(index.has_subscribers));
+    let is_violated = kinds.any(|kind| !kind.is_allowed(index));
     match go_on() {
         Ok(()) => cycles::check(index, &mut anomalies),
         Err(_) if is_violated => {}
@@ -128,10 +128,11 @@ impl HistoryChecker for KafkaLogChecker {
 
     fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
         let interruption = Interruption::new(context.stop);
-        let index = Index::new(history, &interruption)?;
+        let mut index = Index::new(history, &interruption)?;
+        index.may_reorder_sends |= context.options.reorders_sends;
         let (found, messages) = find(&index, &interruption)?;
         let found = words::told(&index, &found);
-        let is_allowed = |kind: Kind| kind.is_allowed(index.has_subscribers);
+        let is_allowed = |kind: Kind| kind.is_allowed(&index);
         let kinds = found.counts(is_allowed);
         let (verdict, reason) = verdict(&index, &kinds, &messages);
         let allowed = listed(&kinds, true).map(|it| format!("allowed, as in Kafka: {it}"));

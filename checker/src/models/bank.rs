@@ -2,11 +2,12 @@
 //!
 //! | f | value invoked | value completed |
 //! |---|---|---|
-//! | `transfer` | anything: `[from, to, amount]`, say | anything |
+//! | `transfer` | `[from, to, amount]`, or a map with these members | anything; `false`: it was refused |
 //! | `read` | anything | the balances of all accounts: a map, or a list of `[account, balance]` |
 //!
-//! All reads must show the same accounts and the same total, and no balance below zero. Which accounts there are, and what is in
-//! them, the reads say themselves, or `initial`, which is written as they are. Each key is a bank by itself.
+//! All reads must show the same accounts and the same total, and without `overdraft` no balance below zero. Which accounts there are, and what is in
+//! them, the reads say themselves, or `initial`, which is written as they are. Each key is a bank by itself. That balances follow the
+//! transfers is checked in [`crate::invariants::bank`].
 
 use partita_history::{Operation, Outcome, Value};
 
@@ -16,32 +17,50 @@ use crate::specification::{Function, Model, OpClass, Specification, function_nam
 
 pub(crate) const MODEL: Model = Model {
     name: "bank",
-    summary: "transfer, read all balances: the total stays the same, no balance is negative",
+    summary: "transfer, read all balances: they follow the transfers, keep their total, and are not negative",
     specification: |options| {
         let expected = "the balances of all accounts, as a map";
         let setup = Setup::new("bank", options, Value::Null, expected, |initial| {
             balances(initial).map(|balances| sum(&balances))
         });
-        Box::new(Bank(setup))
+        Box::new(Bank(setup, options.overdraft))
     },
 };
 
-const TRANSFER: &str = "transfer";
+pub(crate) const TRANSFER: &str = "transfer";
 const READ: &str = "read";
 const FUNCTIONS: &[Function] = &[Function::new(TRANSFER, &["move", "pay"]), function_names::READ];
 
 /// A read with a negative balance; its argument is that account and its balance.
 const OVERDRAWN: &str = "read an overdrawn account";
 
-/// Its state is what must stay the same: the accounts, and their total; null before anybody has read it.
-struct Bank(Setup);
+/// Its state is what must stay the same: the accounts, and their total; null before anybody has read it. The flag allows overdrafts.
+struct Bank(Setup, bool);
+
+/// JSON can write the names of accounts only as text.
+fn named(account: &Value) -> Value {
+    let number = integer(account).filter(|number| number.to_string() == account.to_string());
+    number.unwrap_or_else(|| account.clone())
+}
+
+/// The two accounts of a transfer, and its amount. Some clients choose them, and say so only in the result.
+pub(crate) fn transfer(operation: &Operation) -> Option<(Value, Value, i64)> {
+    [operation.input, operation.output].into_iter().find_map(|value| {
+        let (from, to, amount) = match items_of(value) {
+            [from, to, amount] => (from, to, amount),
+            _ => (value.get("from")?, value.get("to")?, value.get("amount")?),
+        };
+        match integer(amount)? {
+            Value::Int(amount) => Some((named(from), named(to), amount)),
+            _ => None,
+        }
+    })
+}
 
 /// The accounts with their balances, by name, if that is what the value is.
-fn balances(value: &Value) -> Option<Vec<(Value, i64)>> {
-    // JSON can write the names of accounts only as text.
-    let named = |account: &Value| integer(account).filter(|number| number.to_string() == account.to_string());
+pub(crate) fn balances(value: &Value) -> Option<Vec<(Value, i64)>> {
     let balance = |(account, balance): (&Value, &Value)| match integer(balance)? {
-        Value::Int(balance) => Some((named(account).unwrap_or_else(|| account.clone()), balance)),
+        Value::Int(balance) => Some((named(account), balance)),
         _ => None,
     };
     let mut balances: Vec<_> = match value {
@@ -75,13 +94,15 @@ impl Specification for Bank {
     fn classify(&self, operation: &Operation) -> Result<Option<OpClass>, String> {
         self.0.check()?;
         let f = function("bank", FUNCTIONS, operation)?;
-        if f == TRANSFER || operation.outcome != Outcome::Ok {
+        if f == TRANSFER && operation.outcome != Outcome::Fail && transfer(operation).is_none() {
+            return Err("`transfer` must have [from, to, amount], or a map with these members".to_owned());
+        } else if f == TRANSFER || operation.outcome != Outcome::Ok {
             return Ok(None);
         }
         let Some(balances) = balances(operation.output) else {
             return Err("`read` must give each account with its balance, an integer".to_owned());
         };
-        let overdrawn = balances.iter().find(|(_, balance)| *balance < 0);
+        let overdrawn = balances.iter().find(|(_, balance)| *balance < 0 && !self.1);
         Ok(Some(match overdrawn {
             Some((account, balance)) => {
                 let which = Value::pair(account.clone(), Value::Int(*balance));

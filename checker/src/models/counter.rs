@@ -69,7 +69,7 @@ fn count_after(f: &str, input: &Value, output: &Value) -> Result<Value, String> 
         }
         (other, _) => wrong(
             &format!("the result of `{f}`"),
-            "null, its amount, or [amount, count]",
+            "null, its amount, [amount, count], or with --returns-count the count",
             other,
         ),
     }

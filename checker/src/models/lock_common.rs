@@ -8,7 +8,7 @@ use crate::specification::{FailMeaning, Function, function_names};
 
 pub(crate) const ACQUIRE: &str = "acquire";
 pub(crate) const RELEASE: &str = "release";
-pub(super) const FUNCTIONS: &[Function] = &[function_names::ACQUIRE, function_names::RELEASE];
+pub(crate) const FUNCTIONS: &[Function] = &[function_names::ACQUIRE, function_names::RELEASE];
 /// It was refused because the lock (or too many permits) was held.
 pub(crate) const HELD: &str = "held";
 /// It was refused because the lock was not held.

@@ -192,11 +192,12 @@ impl Online {
     pub fn new(model: &Model, options: &Options) -> Online {
         let specification: Arc<dyn Specification> = Arc::from((model.specification)(options));
         let registration = registry::of(model, options);
-        // A sequential order may put a read after a write that has not begun yet.
-        let is_sequential = model.sequential_of().is_some();
-        let is_whole = is_sequential || registration.history_checker(options.engine).is_some();
+        // A sequential order may put a read after a write that has not begun yet, and what a lease allows depends on when a call ends.
+        let needs_ends = model.sequential_of().is_some()
+            || options.lease.is_some() && model.name == crate::models::fenced_lock::MODEL.name;
+        let is_whole = needs_ends || registration.history_checker(options.engine).is_some();
         Online {
-            engine: if is_sequential {
+            engine: if needs_ends {
                 OnlineEngine::Never
             } else {
                 registration.online

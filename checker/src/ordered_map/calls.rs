@@ -57,7 +57,6 @@ pub(super) fn has_seen(call: &Operation<'_>, nil_reads: NilReads) -> bool {
 
 /// Classifies and describes calls. It has no states: a scan spans keys, so the map has a search of its own.
 pub(super) struct Calls {
-    pub(super) looser: &'static [&'static str],
     pub(super) nil_reads: NilReads,
 }
 
@@ -68,10 +67,6 @@ impl Specification for Calls {
 
     fn functions(&self) -> &'static [Function] {
         FUNCTIONS
-    }
-
-    fn looser(&self) -> &'static [&'static str] {
-        self.looser
     }
 
     fn classify(&self, call: &Operation) -> Result<Option<OpClass>, String> {

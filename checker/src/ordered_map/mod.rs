@@ -55,7 +55,7 @@ pub(crate) const DURABLE_MAP: OrderedMapChecker = OrderedMapChecker {
     model: Model {
         name: "ordered-map",
         summary: "a whole store with sorted keys, batches, scans, spaces and snapshots; no restart loses anything",
-        specification: |options| specification(&["acknowledged-ordered-map", "prefix-ordered-map"], options),
+        specification,
     },
     durability: Durability::Full,
 };
@@ -64,7 +64,7 @@ pub(crate) const ACKNOWLEDGED_MAP: OrderedMapChecker = OrderedMapChecker {
     model: Model {
         name: "acknowledged-ordered-map",
         summary: "the same, but a crash may undo writes that were read and not acknowledged",
-        specification: |options| specification(&["prefix-ordered-map"], options),
+        specification,
     },
     durability: Durability::Acknowledged,
 };
@@ -73,14 +73,14 @@ pub(crate) const PREFIX_MAP: OrderedMapChecker = OrderedMapChecker {
     model: Model {
         name: "prefix-ordered-map",
         summary: "the same, but a crash may undo the latest writes, back to the last sync",
-        specification: |options| specification(&[], options),
+        specification,
     },
     durability: Durability::Prefix,
 };
 
-fn specification(looser: &'static [&'static str], options: &Options) -> Box<dyn Specification> {
+fn specification(options: &Options) -> Box<dyn Specification> {
     let nil_reads = options.nil_reads;
-    Box::new(Calls { looser, nil_reads })
+    Box::new(Calls { nil_reads })
 }
 
 pub(crate) fn is_model(model: &Model) -> bool {

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use partita_history::Value;
 use partita_transactions::Level;
@@ -70,6 +71,12 @@ pub struct Options {
     pub fail: FailMeaning,
     /// The meaning of a read of null.
     pub nil_reads: NilReads,
+    /// So long after an `acquire` of a `fenced-lock` began, its holder may lose the lock.
+    pub lease: Option<Duration>,
+    /// Whether a bank allows negative balances.
+    pub overdraft: bool,
+    /// Whether a log may give a send a lower offset than one that had ended before it began, as Maelstrom allows.
+    pub reorders_sends: bool,
     /// The algorithm.
     pub engine: Engine,
     /// How many configurations may be visited for one key.
@@ -92,6 +99,9 @@ impl Default for Options {
             before: InitialState::Same,
             fail: FailMeaning::Dropped,
             nil_reads: NilReads::Exact,
+            lease: None,
+            overdraft: false,
+            reorders_sends: false,
             engine: Engine::Auto,
             configurations_max: u64::MAX,
             memory_bytes_max: 2 << 30,

@@ -31,7 +31,7 @@ pub(crate) use partita_skip::histories;
 
 use crate::engine::Algorithms;
 use crate::registry::{self, ALL, Registration};
-use crate::specification::{Engine, Model, Options, Specification};
+use crate::specification::{Model, Options, Specification};
 
 /// Somewhat more random histories than the mutation tests ask for (checker/README.md).
 pub(crate) const ENOUGH: u64 = 5_000;
@@ -56,5 +56,5 @@ pub(crate) fn registration(specification: &dyn Specification) -> &'static Regist
 
 /// All algorithms of a built-in specification.
 pub(crate) fn algorithms(specification: &dyn Specification) -> Algorithms {
-    registration(specification).algorithms(Engine::Auto)
+    registration(specification).algorithms(&Options::default())
 }

@@ -51,6 +51,8 @@ pub(crate) fn input(rng: &mut ChaCha8Rng, model: &str, f: &str) -> Value {
             Value::Int(one_or_two)
         }
         (_, "cas") => Value::pair(small(rng), small(rng)),
+        // The specification knows only totals, so these move nothing, and balances differ only with their total.
+        ("bank", "transfer") => Value::List(vec!["a".into(), "a".into(), small(rng)]),
         ("multi-register", "write") => Value::List(
             (0..one_or_two)
                 .map(|_| Value::pair(key(rng), small(rng)))
@@ -86,7 +88,7 @@ pub(crate) fn output(rng: &mut ChaCha8Rng, model: &str, f: &str, input: &Value, 
                 .into_iter()
                 .take(if rng.random_range(0..8) == 0 { 3 } else { 2 });
             let balances: Vec<i64> = match rng.random_range(0..3) {
-                0 => vec![rng.random_range(-1..4), rng.random_range(0..3), 0],
+                0 => vec![rng.random_range(-1..4), 2, 0],
                 _ => vec![1, 2, 0],
             };
             Value::map(

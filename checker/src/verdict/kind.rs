@@ -142,6 +142,7 @@ kinds! {
         NegativeBalance = "negative balance",
         AccountsChanged = "accounts changed",
         TotalChanged = "total changed",
+        BalanceAgainstTransfers = "balance against the transfers",
         // Ordered maps.
         NoOrder = "no order",
         WrongScan = "wrong scan",

@@ -1,9 +1,9 @@
 //! Chooses the model and the assumptions for a recorded history, and explains these choices with the options that
 //! change them.
 
-use anyhow::anyhow;
-use partita_checker::interpret::{self, Alternative, Interpreted, ModelMismatch, Note};
-use partita_checker::{Analysis, InputError, Model, Options};
+use anyhow::{anyhow, bail};
+use partita_checker::interpret::{self, Interpreted, ModelMismatch, Note};
+use partita_checker::{Analysis, InputError, Model, Options, Verdict};
 use partita_history::{History, Value};
 
 use crate::text::units;
@@ -20,6 +20,8 @@ const FUNCTIONS: &str = "--functions THEIRS=OURS says what a function does (such
 pub(crate) struct Interpretation {
     pub(crate) history: History,
     pub(crate) model: &'static Model,
+    /// Whether nothing has named the model.
+    is_guessed: bool,
     /// The other checks of the run that recorded it.
     pub(crate) extra_checks: Vec<&'static Model>,
     /// Whether all checks of that run are wanted, and not one model.
@@ -51,6 +53,7 @@ impl Interpretation {
             };
             (!history.functions().iter().all(is_known)).then(|| format!("; {FUNCTIONS}"))
         });
+        let is_guessed = model.is_none();
         let interpret = match exact_types {
             true => interpret::interpret_with_exact_types,
             false => interpret::interpret,
@@ -82,6 +85,7 @@ impl Interpretation {
         }
         Ok(Interpretation {
             notes,
+            is_guessed,
             ..Interpretation::literal(history, model, options)
         })
     }
@@ -91,6 +95,7 @@ impl Interpretation {
         Interpretation {
             history,
             model,
+            is_guessed: false,
             extra_checks: Vec::new(),
             has_all_checks: false,
             run: None,
@@ -135,23 +140,21 @@ impl Interpretation {
         anyhow!("{error}{}", advice(&fitting))
     }
 
-    /// Options that would make an invalid history valid, one sentence each. Gives up when `stop` returns true.
-    pub(crate) fn alternatives(&self, stop: &(dyn Fn() -> bool + Sync)) -> Vec<String> {
-        if !self.model.has_specification() && crate::script::is_path(self.model.name) {
-            return Vec::new();
+    /// Refuses a verdict that rests on a guess of the model. Gives up when `stop` returns true.
+    pub(crate) fn refuse_rivals(
+        &self,
+        verdict: Verdict,
+        stop: &(dyn Fn() -> bool + Sync),
+    ) -> anyhow::Result<()> {
+        let rival = || interpret::rival(&self.history, (self.model, verdict), &self.options, stop);
+        if let Some(rival) = self.is_guessed.then(rival).flatten() {
+            let [own, other] =
+                [self.model, rival].map(|it| format!("`--model {}` ({})", it.name, it.summary));
+            bail!(
+                "two models fit this history, and they disagree. Say which one the system promises: {own}, or {other}"
+            );
         }
-        let found = interpret::alternatives(&self.history, self.model, &self.options, stop);
-        let sentence = |alternative| match alternative {
-            Alternative::Before => {
-                "it is valid with `--initial any`: if the system held data before the first operation"
-                    .to_owned()
-            }
-            Alternative::Model(name) => {
-                let summary = Model::by_name(name).map_or("", |model| model.summary);
-                format!("it is valid with `--model {name}` ({summary}), if the system promises only that")
-            }
-        };
-        found.into_iter().map(sentence).collect()
+        Ok(())
     }
 }
 

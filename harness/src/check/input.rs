@@ -4,8 +4,9 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Read as _};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
+use std::time::Duration;
 
-use anyhow::{Context, anyhow, bail, ensure};
+use anyhow::{Context, anyhow, ensure};
 use partita_checker::{FailMeaning, InitialState, Model, NilReads, Options, STRONG_SESSION_CAUSAL};
 use partita_history::History;
 use partita_history::format::{self, Columns, Format, Functions, Together};
@@ -21,6 +22,7 @@ use crate::judge::trace_file::{FIRST_BYTES, Trace};
 use crate::registry::consistency::Consistency;
 use crate::registry::name_lookup::{self, unknown};
 use crate::script;
+use crate::text::units;
 use crate::verdict::failure::Failure;
 use partita_stored_run::evidence::Extent;
 use partita_stored_run::{StoredRun, looks_like_run};
@@ -35,7 +37,7 @@ pub(crate) struct InputOptions {
     #[arg(long, default_value = "auto")]
     format: String,
     /// The meaning of columns or JSON members whose names are not recognized: `process=who,f=verb,start=t0:us,ignore=rev`;
-    /// `fail=committed:false` and `info=hung:true` name a value that says how an operation ended. May be repeated
+    /// several `key=` make one key; `fail=committed:false` and `info=hung:true` name a value that says how an operation ended. May be repeated
     #[arg(long, value_name = "OURS=THEIRS,...")]
     columns: Vec<Columns>,
     /// The meaning of functions whose names are not recognized: `0=read,1=write` or `lookup=read`
@@ -61,6 +63,18 @@ pub(crate) struct InputOptions {
     /// the same for all reads; `@FILE`: the same from a file [default: null; for transactions, what was read and never written]
     #[arg(long)]
     initial: Option<String>,
+    /// The member of each result that is the id or the fencing token, such as `id` or `lease.token`
+    #[arg(long, value_name = "NAME")]
+    member: Option<String>,
+    /// A lock's lease: this long after an `acquire` began, another client may get the lock
+    #[arg(long, value_parser = units::duration)]
+    lease: Option<Duration>,
+    /// An addition to a counter returns the count after it, as INCRBY does
+    #[arg(long)]
+    returns_count: bool,
+    /// A bank allows negative balances
+    #[arg(long)]
+    overdraft: bool,
     /// What a failed operation means: `dropped`: it did not happen; `observed`: its condition was also false
     #[arg(long, default_value = "dropped", value_parser = ["dropped", "observed"])]
     fail: String,
@@ -148,7 +162,28 @@ impl InputOptions {
             stored,
         } = recorded;
         stored.assign_nodes(&mut history)?;
+        if let Some(name) = &self.member {
+            let is_found = partita_checker::interpret::take_member(&mut history, name)?;
+            ensure!(
+                is_found,
+                "--member names `{name}`, but no result is an object with that member"
+            );
+        }
         let mut options = self.options();
+        if let Some(promised) = run.as_ref().map(|it| &it.evidence.expected.checking) {
+            options.lease = options.lease.or(promised.lease);
+            options.overdraft |= promised.overdraft;
+            options.reorders_sends = !promised.orders_sends;
+        }
+        options.reorders_sends |= stored.is_maelstroms;
+        let has_times = history.rows().any(|it| it.invoked().time > 0);
+        ensure!(
+            has_times || self.lease.is_none(),
+            "--lease needs a history with times"
+        );
+        if self.returns_count {
+            partita_checker::interpret::take_results_for_counts(&mut history)?;
+        }
         if let Some(initial) = initial {
             initial.assume(&history, &mut options);
         }
@@ -222,11 +257,6 @@ impl InputOptions {
         if let Some(initial) = initial.filter(|_| !is_script) {
             initial.settle(&input.history, input.model, &mut input.options)?;
         }
-        if let Some(name) = input.history.unused_outcome_column() {
-            bail!(
-                "--columns names `{name}` for an outcome, but there is no such column, or it has another use"
-            );
-        }
         input.nothing_succeeded_under_faults = nothing_succeeded;
         let note = settings.note(input.model, input.options.consistency);
         input.notes.extend(note);
@@ -258,6 +288,8 @@ impl InputOptions {
                 "any" => NilReads::Any,
                 _ => NilReads::Exact,
             },
+            lease: self.lease,
+            overdraft: self.overdraft,
             ..Options::default()
         }
     }

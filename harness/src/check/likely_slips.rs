@@ -17,7 +17,7 @@ pub(super) fn all_overlap(history: &History) -> Option<String> {
     })
 }
 
-/// Why a verdict is in doubt, if two keys differ only in their type. They print alike.
+/// Why a history does not pass, if two keys differ only in their type. They print alike.
 pub(super) fn keys_of_two_types(history: &History) -> Option<String> {
     // An `Operation` would build the values of each transaction, which takes longer than the whole check.
     let keys = BTreeSet::from_iter(history.rows().filter_map(|row| row.key()));

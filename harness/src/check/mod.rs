@@ -3,7 +3,7 @@
 //! - [`input`]: the options that say how a history is read. [`find_history`]: finds it in a directory.
 //! - [`choose_model`]: chooses the model and what to assume. [`run_settings`]: a run's history is checked as the run did.
 //!   [`detect_jepsen_workload`]: one in a store of Jepsen or Maelstrom is checked for what its workload promises.
-//! - [`initial`]: applies `--initial`. [`unread_columns`]: tries whether what was not read explains a violation.
+//! - [`initial`]: applies `--initial`.
 //! - [`likely_slips`]: signs that the history is not what its author meant.
 //! - [`of_run`]: has the judge read a stored run.
 
@@ -16,32 +16,27 @@ mod likely_slips;
 mod of_run;
 mod restore_maelstrom_polls;
 mod run_settings;
-mod unread_columns;
 
 use std::path::Path;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use choose_model::Interpretation;
 use of_run::Results;
 pub(crate) use of_run::judge_as_it_was;
 use partita_checker::findings::Findings;
-use partita_checker::{Analysis, Engine, Finding, FindingKind, ObjectLevel, Verdict, Witness};
-use partita_history::format::unread;
+use partita_checker::{Analysis, Engine, Finding, FindingKind, Verdict, Witness};
 use partita_stored_run::evidence::Extent;
 use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::{CheckKind, CheckResults};
 
 use crate::judge::history::{self, Allowances, Checkers};
-use crate::judge::late_work::Stop;
 use crate::judge::liveness::Liveness;
 use crate::judge::{self, cluster, echoes, trace_file};
 use crate::os::checker_budget::CheckerBudget;
+use crate::registry::consistency::BANK;
 use crate::text::units;
 use crate::verdict;
-use crate::verdict::failure::Failure;
-
-/// How long to look for options that would make an invalid history valid.
-const ALTERNATIVES_MAX: Duration = Duration::from_secs(2);
+use crate::verdict::failure::{Failure, usage};
 
 const TIME: Duration = Duration::from_secs(60);
 const MEMORY_BYTES: u64 = 4 << 30;
@@ -72,7 +67,7 @@ pub(crate) struct CheckedFile<'a> {
     pub(crate) lints: Vec<Finding>,
     /// The data for the tables and charts of each check; empty unless they were wanted.
     pub(crate) findings: Vec<Findings>,
-    /// How the history was interpreted, and what would make it valid.
+    /// How the history was interpreted.
     pub(crate) notes: Vec<String>,
     /// The names of the columns and members that were not read.
     pub(crate) not_read: Vec<String>,
@@ -98,6 +93,11 @@ pub(crate) fn check<'a>(
         "search" => Engine::Search,
         _ => Engine::Auto,
     };
+    if input.model.name == BANK && input.options.engine == Engine::Search {
+        return Err(usage!(
+            "the search does not compare a bank's balances with its transfers: leave out --engine"
+        ));
+    }
     let (history, options) = (&input.history, &input.options);
     let budget = CheckerBudget::begin(time, memory);
     let stop = || budget.is_spent();
@@ -110,7 +110,7 @@ pub(crate) fn check<'a>(
     };
     let results = match &input.run {
         Some(run) if file.is_dir() && input.has_all_checks => of_run::judge(run, history, &checkers),
-        _ => check_history(file, input, &checkers, &stop),
+        _ => check_history(file, input, &checkers),
     };
     let mut results = results.map_err(|error| {
         let error = error
@@ -119,6 +119,8 @@ pub(crate) fn check<'a>(
         Failure::Usage(error.context(format!("`{}`", file.display())))
     })?;
     let first = &results.checks[0];
+    (input.refuse_rivals(first.verdict, &stop))
+        .map_err(|it| Failure::Usage(it.context(format!("`{}`", file.display()))))?;
     let mut lints = match budget.is_out_of_memory() {
         true => Vec::new(),
         false => partita_checker::lint(history, input.model, options),
@@ -127,18 +129,26 @@ pub(crate) fn check<'a>(
     lints.retain(|it| first.verdict != Verdict::Invalid || it.kind != FindingKind::NoConcurrency);
     let mut notes = [&history.notes[..], &input.notes, &input.assumed(first)].concat();
     if first.verdict == Verdict::Invalid {
-        notes.append(&mut results.valid_if);
-        notes.extend(other_readings(input, first, &stop));
+        let mut anomalies = first.anomalies.iter();
+        notes.extend(anomalies.find_map(|it| likely_slips::timeout_as_success(history, it.culprit)));
     }
     notes.append(&mut results.notes);
     notes.extend(input.run.iter().flat_map(|it| it.notes.clone()));
-    if !history.not_read().is_empty() {
-        notes.push(unread::how_to_ignore(history));
+    let doubts = Vec::from_iter(
+        history
+            .doubts
+            .iter()
+            .cloned()
+            .chain(likely_slips::keys_of_two_types(history)),
+    );
+    match results.checks.iter().all(|it| it.verdict == Verdict::Valid) && !doubts.is_empty() {
+        true => results.checks.push(of_run::untested(doubts.join("; "))),
+        false => notes.extend(doubts),
     }
     let analysis = results
         .checks
         .remove(verdict::deciding(&results.checks, &results.target));
-    let mut weaknesses = [history.doubts.clone(), results.weaknesses].concat();
+    let mut weaknesses = results.weaknesses;
     if analysis.verdict != Verdict::Valid {
         notes.append(&mut weaknesses);
     }
@@ -150,7 +160,7 @@ pub(crate) fn check<'a>(
         lints,
         findings: results.findings,
         notes,
-        not_read: history.not_read().to_vec(),
+        not_read: history.not_read.clone(),
         weaknesses,
     };
     Ok((checked, results.witnesses))
@@ -158,19 +168,13 @@ pub(crate) fn check<'a>(
 
 /// Checks a history that is no run's, or is to be checked apart from its run. A run that is named by its directory keeps its promises of
 /// liveness.
-fn check_history(
-    file: &Path,
-    input: &Interpretation,
-    checkers: &Checkers<'_>,
-    stop: Stop<'_>,
-) -> anyhow::Result<Results> {
+fn check_history(file: &Path, input: &Interpretation, checkers: &Checkers<'_>) -> anyhow::Result<Results> {
     let (history, run) = (
         &input.history,
         input.run.as_ref().map_or(file, |it| &it.directory),
     );
     let evidence = input.run.as_ref().map(|it| &it.evidence);
     let allowances = evidence.map(Allowances::new).unwrap_or_default();
-    let began = Instant::now();
     // All that decides the exit code comes first: explanations and tables may use up the time.
     let (mut results, explained) = history::check(run, history, checkers, &allowances, |all, _| {
         let mut results = Results::default();
@@ -183,9 +187,6 @@ fn check_history(
                 }
                 result => results.checks.push(result?),
             }
-        }
-        if results.checks[0].verdict == Verdict::Invalid {
-            results.valid_if = unread_columns::try_meanings(input, stop, began.elapsed())?;
         }
         Ok(results)
     })?;
@@ -208,9 +209,6 @@ fn check_history(
             (evidence.extent == Extent::Unfinished).then(|| of_run::untested(judge::DID_NOT_END.into())),
         );
     }
-    results
-        .weaknesses
-        .extend(likely_slips::keys_of_two_types(history));
     if results.checks.iter().all(|it| it.verdict == Verdict::Valid) {
         let unserved = "no operation succeeded while a fault was in force";
         (results.weaknesses).extend(input.nothing_succeeded_under_faults.then(|| unserved.to_owned()));
@@ -220,21 +218,31 @@ fn check_history(
     Ok(results)
 }
 
-/// Notes on what the author of an invalid history may have meant.
-fn other_readings(input: &Interpretation, analysis: &Analysis, stop: Stop<'_>) -> Vec<String> {
-    let (history, model) = (&input.history, input.model);
-    let mut anomalies = analysis.anomalies.iter();
-    let mut notes =
-        Vec::from_iter(anomalies.find_map(|it| likely_slips::timeout_as_success(history, it.culprit)));
-    if let Some(weaker) = model.at(ObjectLevel::Eventual).filter(|it| it.name != model.name)
-        && partita_checker::check(history, weaker, &input.options, stop)
-            .is_ok_and(|it| it.verdict == Verdict::Valid)
-    {
-        notes.push("it is valid with `--consistency eventual`, if the system promises only that".to_owned());
+/// Compares those traces that look like the nodes of one cluster, if any do. Their files have no common order, so they never pass.
+pub(crate) fn compare_traces(
+    traces: &[(&Path, trace_file::Trace)],
+) -> Result<Option<CheckedFile<'static>>, Failure> {
+    let is_part = |own: &trace_file::Trace| traces.iter().any(|it| own.is_part_beside(&it.1));
+    let parts = Vec::from_iter(traces.iter().filter(|it| is_part(&it.1)).map(|it| it.0));
+    if parts.is_empty() {
+        return Ok(None);
     }
-    let enough = Instant::now() + ALTERNATIVES_MAX;
-    notes.extend(input.alternatives(&|| stop() || Instant::now() >= enough));
-    notes
+    let mut trace = trace_file::Trace::joined(&parts).map_err(Failure::Usage)?;
+    let unread = trace.report.malformed.take();
+    let mut result = check_trace(Path::new("the traces together"), &trace)?;
+    if result.analysis.verdict != Verdict::Invalid {
+        let compared = match unread {
+            Some((_, why)) => format!("could not be compared to their end: {why}"),
+            None => format!("break none of {}", trace_file::WITHOUT_ORDER.join(", ")),
+        };
+        result.notes.clear();
+        result.analysis.verdict = Verdict::NotExercised;
+        result.analysis.reason = format!(
+            "they look like nodes of one cluster, and {compared}. The other invariants need the order of their lines, so let all nodes \
+             append to one file"
+        );
+    }
+    Ok(Some(result))
 }
 
 /// Checks a trace that has no run around it.

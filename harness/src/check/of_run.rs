@@ -19,8 +19,6 @@ pub(super) struct Results {
     pub(super) target: String,
     pub(super) findings: Vec<Findings>,
     pub(super) witnesses: Vec<Witness>,
-    /// The meanings of unread columns that would make the history valid.
-    pub(super) valid_if: Vec<String>,
     pub(super) notes: Vec<String>,
     pub(super) weaknesses: Vec<String>,
 }
@@ -54,7 +52,6 @@ pub(super) fn judge(run: &StoredRun, history: &History, checkers: &Checkers<'_>)
         target: summary.target,
         findings: judgement.findings,
         witnesses: judgement.witnesses,
-        valid_if: Vec::new(),
         notes,
         weaknesses,
     })

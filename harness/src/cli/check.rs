@@ -11,7 +11,7 @@ use partita_stored_run::{CheckKind, RunFile, Tested};
 use super::terminal::{BOLD, WEAK, fitted, is_verbose, painted};
 use super::{Failure, print, print_json, print_painted, say, units};
 use crate::check::input::InputOptions;
-use crate::check::{CheckedFile, Limits, check, check_trace};
+use crate::check::{CheckedFile, Limits, check, check_trace, compare_traces};
 use crate::judge::trace_file::Trace;
 use crate::os::output::{Kind, Output};
 use crate::os::own_executable;
@@ -61,8 +61,8 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     let mut traces = Vec::new();
     for file in &arguments.files {
         if let Some(trace) = arguments.input.trace(file).map_err(Failure::Usage)? {
-            let result = of_trace(&arguments, file, &trace, &traces)?;
-            traces.push(trace);
+            let result = of_trace(&arguments, file, &trace)?;
+            traces.push((file.as_path(), trace));
             verdict = verdict.join(result.analysis.verdict);
             checked.push(result);
             continue;
@@ -106,6 +106,13 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         verdict = verdict.join(result.analysis.verdict);
         checked.push(result);
     }
+    if let Some(result) = compare_traces(&traces)? {
+        if !arguments.json {
+            print_painted(&fitted(&result.line(true)));
+        }
+        verdict = verdict.join(result.analysis.verdict);
+        checked.push(result);
+    }
     if arguments.json {
         print_json(&json(verdict, &checked));
     } else if !is_single {
@@ -114,31 +121,14 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     Ok(verdict)
 }
 
-fn of_trace<'a>(
-    arguments: &Arguments,
-    file: &'a Path,
-    trace: &Trace,
-    earlier: &[Trace],
-) -> Result<CheckedFile<'a>, Failure> {
+fn of_trace<'a>(arguments: &Arguments, file: &'a Path, trace: &Trace) -> Result<CheckedFile<'a>, Failure> {
     if arguments.witness.is_some() || arguments.order || arguments.html.is_some() {
         return Err(usage!(
             "`{}` is a trace: leave out --witness, --order and --html",
             file.display()
         ));
     }
-    let mut result = check_trace(file, trace)?;
-    let apart = earlier.iter().find(|it| it.is_part_beside(trace)).map(|it| {
-        format!(
-            "it was not compared with `{}`, although the two look like nodes of one cluster; let all nodes append to one file",
-            it.name
-        )
-    });
-    match apart {
-        Some(why) if result.analysis.verdict == Verdict::Valid => {
-            (result.analysis.verdict, result.analysis.reason) = (Verdict::NotExercised, why);
-        }
-        apart => result.notes.extend(apart),
-    }
+    let result = check_trace(file, trace)?;
     if !arguments.json {
         print_painted(&fitted(&result.line(true)));
     }
@@ -410,6 +400,7 @@ fn json(verdict: Verdict, checked: &[CheckedFile<'_>]) -> serde_json::Value {
 pub(super) mod tests {
     mod agreement;
     mod every_model;
+    mod understanding;
 
     use partita_checker::{Analysis, Options};
 

@@ -124,7 +124,7 @@ const OPTIONS: [(&str, &str); 14] = [
     ),
     (
         "What is checked",
-        "model consistency consistency-models initial fail nil-reads availability max-outage max-median-latency max-stable-latency min-ok",
+        "model consistency consistency-models initial member lease overdraft returns-count fail nil-reads availability max-outage max-median-latency max-stable-latency min-ok",
     ),
     ("Nodes", "nodes node nodes-file variable"),
     ("Nodes elsewhere", "hosts attach agent-image context"),

@@ -7,8 +7,8 @@ use super::broken_clients::before_faults;
 
 pub(crate) fn sentence(node: &str) -> String {
     format!(
-        "{} lags: without any fault it answered a read with old data, as a follower does that reads its own state. If the system \
-         promises no more, test on with `--consistency eventual`, or write consistency = \"eventual\" under [run]",
+        "{} lags: without any fault it answered a read with old data, as a follower does that reads its own state. A system that \
+         is meant to do so has to state its weaker promise (docs/cluster/connect.md)",
         printable(node)
     )
 }

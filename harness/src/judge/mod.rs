@@ -23,6 +23,7 @@ pub(crate) mod late_work;
 mod lints;
 pub(crate) mod liveness;
 pub(crate) mod remarks;
+mod replies;
 pub(crate) mod rewinds;
 pub(crate) mod trace_file;
 pub(crate) mod violations;
@@ -108,6 +109,7 @@ pub(crate) fn judge(
         summary.checks[0] = analysis;
         summary = verdict::weigh(summary, &judgement.doubts);
     }
+    replies::quote(&mut summary.checks, history, run);
     for check in &summary.checks {
         let found = explained.findings.iter().find(|it| it.model == check.model);
         if let Some(first) = found.and_then(|it| history.get(*it.wrong_answers.first()?)) {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Read, Seek};
+use std::io::{self, BufRead, BufReader, Read, Seek, Write};
 use std::path::Path;
 
 use anyhow::Context;
@@ -14,6 +14,9 @@ use partita_stored_run::{RunFile, Site, Traced, compression};
 /// A trace is told from a history by so many of its first lines, and bytes.
 const FIRST_LINES: usize = 20;
 pub(crate) const FIRST_BYTES: u64 = 1 << 20;
+
+/// The invariants that compare what nodes did, whenever they did it.
+pub(crate) const WITHOUT_ORDER: [&str; 4] = ["one-leader", "log-matching", "same-entries", "same-state"];
 
 pub(crate) struct Trace {
     /// The name of its file.
@@ -149,6 +152,28 @@ impl Trace {
             report,
             quotes,
         })
+    }
+
+    /// The files of one cluster, one after the other. It keeps only the violations that need no order between them.
+    pub(crate) fn joined(paths: &[&Path]) -> anyhow::Result<Trace> {
+        let mut joined = tempfile::tempfile().context("can't make a temporary file")?;
+        for path in paths {
+            let mut written = Ok(());
+            let copy = |_, line: &[u8]| {
+                written = joined.write_all(&[line.trim_ascii_end(), b"\n"].concat());
+                written.is_ok()
+            };
+            let copied = File::open(path).and_then(|it| each_line(&it, copy));
+            (copied.and(written)).with_context(|| format!("can't copy `{}`", path.display()))?;
+        }
+        let name = Vec::from_iter(paths.iter().map(|it| it.display().to_string())).join(" + ");
+        let mut trace = Trace::of_file(&joined, name)?;
+        let found = std::mem::take(&mut trace.report.violations)
+            .into_iter()
+            .zip(std::mem::take(&mut trace.sites));
+        (trace.report.violations, trace.sites) =
+            found.filter(|it| WITHOUT_ORDER.contains(&it.0.invariant)).unzip();
+        Ok(trace)
     }
 
     /// Whether this file begins like one.

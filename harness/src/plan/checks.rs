@@ -7,7 +7,7 @@ use partita_targets::Target;
 use partita_workloads::Workload;
 
 use super::RunRequest;
-use crate::registry::consistency::Consistency;
+use crate::registry::consistency::{BANK, Consistency};
 
 impl super::Plan {
     /// The level that a weaker `--isolation` promises, if the workload has transactions.
@@ -44,6 +44,15 @@ pub(super) fn at_level(
     if let (None, Some(name)) = (options.consistency, usual) {
         let level: Result<Consistency, _> = name.parse().map_err(anyhow::Error::msg);
         let level = level.with_context(|| format!("`consistency` in [run] of `{}`", target.name()))?;
+        let level = match level {
+            // A system whose registers may be stale has stale balances too.
+            Consistency::Object(it)
+                if it != ObjectLevel::Linearizable && models.iter().any(|it| it.name == BANK) =>
+            {
+                Consistency::Isolation(Level::Serializable)
+            }
+            level => level,
+        };
         options.consistency = models.iter().any(|model| level.concerns(model)).then_some(level);
     }
     let Some(level) = options.consistency else {

@@ -96,6 +96,9 @@ impl Plan {
             consistency: (self.consistency.and_then(Consistency::isolation)).unwrap_or_default(),
             time: Duration::from_millis(self.checker_time_ms),
             memory_bytes: self.checker_memory_bytes,
+            lease: self.target.facts().run_defaults.lease,
+            overdraft: self.target.facts().run_defaults.overdraft,
+            orders_sends: !self.target.facts().relays_messages,
         }
     }
 

@@ -22,6 +22,9 @@ pub(crate) enum Consistency {
     StrongSessionCausal,
 }
 
+/// Below strict serializability, its reads may be stale.
+pub(crate) const BANK: &str = "bank";
+
 impl Consistency {
     pub(crate) fn all() -> impl Iterator<Item = Consistency> {
         let of_objects = ObjectLevel::ALL.iter().copied().map(Self::Object);
@@ -59,7 +62,7 @@ impl Consistency {
     pub(crate) fn concerns(self, model: &Model) -> bool {
         match self {
             Self::Object(_) => model.level().is_some(),
-            Self::Isolation(_) => model.has_levels() || Model::is_sql(model.name),
+            Self::Isolation(_) => model.has_levels() || Model::is_sql(model.name) || model.name == BANK,
             Self::StrongSessionCausal => model.has_levels() || model.name == STRONG_SESSION_CAUSAL.name,
         }
     }

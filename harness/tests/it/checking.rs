@@ -401,18 +401,14 @@ fn histories_of_other_tools_are_understood() {
             0,
             "returned \"5\" where 5 was written",
         ),
-        (
-            &["leftover-from-last-run.jsonl"],
-            1,
-            "it is valid with `--initial any`",
-        ),
+        (&["leftover-from-last-run.jsonl"], 1, "read from nowhere"),
         (&["leftover-from-last-run.jsonl", "--initial", "any"], 0, "2 keys"),
         (&["lock-returns-true.jsonl"], 0, "checked as `mutex`"),
         (&["reentrant-lock.edn", "--model", "reentrant-mutex"], 0, "valid"),
         (
             &["reentrant-lock.edn", "--model", "owned-mutex"],
             1,
-            "it is valid with `--model reentrant-mutex`",
+            "lock held twice",
         ),
         (
             &["reentrant-lock.edn", "--model", "register"],

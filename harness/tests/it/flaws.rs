@@ -128,12 +128,18 @@ fn each_flaw_fails_a_hunt_in_which_another_is_suppressed() {
             true => "--time-limit 4s --time-budget 60s",
             false => "--time-limit 12s --time-budget 1s",
         };
-        let options = format!("--nodes 3 --jobs 1 --rate 50 --workload register --nemesis kill:leader --shrink-time 0s --keep-going {length}");
+        let options = format!(
+            "--nodes 3 --jobs 1 --rate 50 --workload register --nemesis kill:leader --shrink-time 0s --keep-going {length}"
+        );
         call("hunt", "", flaws, &options, &format!("[[known]]\n{known}"))
     };
     in_parallel(&SUPPRESSED, |(flaw, known)| {
         let told = json(&hunt(flaw, known));
-        assert!(told["verdict"] == "valid" && told["groups"][0].is_object(), "{flaw} alone: {}", told["reason"]);
+        assert!(
+            told["verdict"] == "valid" && told["groups"][0].is_object(),
+            "{flaw} alone: {}",
+            told["reason"]
+        );
     });
     let pairs = FLAWS
         .iter()

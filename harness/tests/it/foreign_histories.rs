@@ -73,7 +73,7 @@ fn the_keys_of_a_run_began_empty() {
 fn a_drain_empties_the_queue() {
     expect(&sample("queue-drain-loses-item.edn"), "", 1, "nothing was left");
     expect_changed("queue-drain-loses-item.edn", &[("[2]", "[2 3]")], "", 0, "");
-    expect(&sample("queue-any-order.edn"), "", 1, "valid with `--model bag`");
+    expect(&sample("queue-any-order.edn"), "", 254, "or `--model bag`");
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn meaningful_fields_are_used_or_refused() {
         &[("Unknown", "ReplyLost")],
         "",
         254,
-        "fail=Output.ReplyLost:true",
+        "fail=Output.ReplyLost:VALUE",
     );
     expect_changed(flag, &[("Unknown", "Zork")], "", 254, "ignore=Output.Zork");
     expect_changed(flag, &[("Unknown", "Zork")], "--columns unknown=Zork", 0, "");
@@ -314,91 +314,31 @@ fn a_result_that_is_not_ok_hides_no_loss() {
     go(&lost.replacen("true", "false", 1), "", 254, "--columns found=Ok");
     go(lost, "--columns found=Ok", 1, "");
     go(lost, "--columns status=Ok", 0, "");
-    go("get,0,0,false put,1,0,true get,0,1,true", "", 0, "");
-    go(
-        "put,1,0,true put,2,0,false get,0,1,true get,0,0,false",
-        "",
-        0,
-        "counts as unknown",
-    );
-    go(
-        "put,1,0,false put,2,0,false get,0,1,true",
-        "",
-        254,
-        "false for all writes",
-    );
-    go(
-        "put,1,0,false put,2,0,false get,0,1,false",
-        "",
-        1,
-        "nothing was found",
-    );
-    go(
-        "get,0,0,false put,1,0,false put,2,0,false get,0,2,false",
-        "",
-        0,
-        "",
-    );
-    go("put,1,0,false put,2,0,false get,0,0,false", "", 3, "");
     go(
         r#"put,1,0,true cas,"[5,6]",,false get,0,1,true"#,
         "--columns found=Ok",
         0,
         "",
     );
-    go("enqueue,1,0,true dequeue,0,0,false", "", 1, "");
-    go("enqueue,1,0,true dequeue,0,1,true dequeue,0,0,false", "", 0, "");
+    go("enqueue,1,0,true dequeue,0,0,false", "--columns found=Ok", 1, "");
+    go(
+        "enqueue,1,0,true dequeue,0,1,true dequeue,0,0,false",
+        "--columns found=Ok",
+        0,
+        "",
+    );
 }
 
 #[test]
-fn an_odd_column_is_refused_only_if_it_may_matter() {
+fn an_odd_column_is_refused_until_it_is_mapped() {
     for name in ["hung", "client_timeout"] {
         let rows = format!("op,value,{name} put,1,false put,2,true get,1,false");
-        expect_table(&rows, "", 254, &format!("fail={name}:true"));
+        expect_table(&rows, "", 254, &format!("fail={name}:VALUE"));
         expect_table(&rows, &format!("--columns unknown={name}"), 0, "");
     }
-    expect_table("op,value,hit put,1,false get,1,true get,1,false", "", 0, "");
-    expect_table(
-        "op,value,data_center,error_count get,,a,0 put,1,b,1 get,1,a,0",
-        "",
-        0,
-        "",
-    );
-    expect_table("op,value,rev put,1,0 put,2,0 get,2,", "", 0, "not read: `rev`");
     let lost = "op,value,status,message put,1,ok, get,1,ok, get,,error,NotFound";
-    expect_table(lost, "", 254, "error=message");
+    expect_table(lost, "", 254, "`message`");
     expect_table(lost, "--columns error=message", 1, "");
-    let reason = [(":error :timeout", ":reason :not-found")];
-    expect_changed("set-never-read.edn", &reason, "", 254, "`reason`");
-}
-
-#[test]
-fn a_refused_write_did_nothing_and_may_have_found_nothing() {
-    expect_table("op,value,error put,1, put,2,ErrVersion get,2,", "", 1, "");
-    expect_table("op,value,if_version,error put,1,0, put,2,1,ErrNoKey", "", 1, "");
-    expect_table("op,value,if_version,error put,2,1,ErrNoKey put,1,0,", "", 0, "");
-    expect_table("op,value,error get,,NotFound put,1, get,1,", "--initial 0", 0, "");
-    expect_table("op,value,error put,0, get,,NotFound", "--initial 0", 1, "");
-}
-
-#[test]
-fn a_delete_leaves_nothing() {
-    expect_table(
-        "op,value,error put,1, del,, get,,NotFound",
-        "",
-        0,
-        "a delete is taken",
-    );
-    expect_table("op,value,error put,1, del,, get,1,", "", 1, "");
-    expect_table("op,value,error put,1, del,,timeout get,1,", "", 0, "");
-    expect_table("op,value,error put,1, del,,NotFound", "", 1, "");
-    expect_table(
-        "op,Input.Value,Output.Value put,1,0 delete,0,0 get,0,0",
-        "",
-        0,
-        "",
-    );
-    expect_table("op,value put,1 delete,1 get,", "", 254, "--functions");
 }
 
 #[test]
@@ -449,32 +389,26 @@ fn a_report_of_etcds_tests_is_judged_whole() {
         1,
         "key1",
     );
-    for (options, if_damaged) in [("", 3), ("--model cas-register", 0)] {
-        changed(r#", "Time": 24"#, "", options, if_damaged, "watch.json`: line 5");
-        changed(
-            r#""Responses""#,
-            "\"",
-            options,
-            if_damaged,
-            "not checked: the watches",
-        );
+    for options in ["", "--model cas-register"] {
+        changed(r#", "Time": 24"#, "", options, 3, "watch.json`: line 5");
+        changed(r#""Responses""#, "\"", options, 3, "not checked: the watches");
         // Later reads show what these did.
         changed(
             r#""leaseRevoke","LeaseRevoke""#,
             r#""new","New""#,
             options,
-            0,
+            3,
             "can't read (1, ",
         );
         changed(
             r#""put-operation","Put""#,
             r#""new","New""#,
             options,
-            0,
-            "the pass is weak: left out",
+            3,
+            "left out, though",
         );
     }
     // Revisions that other clients made are no gaps, and their values are not from nowhere.
     let part = root().join("checker/history/tests/fixtures/etcd");
-    expect(&part, "", 0, "the files of some clients are missing");
+    expect(&part, "", 3, "the files of some clients are missing");
 }

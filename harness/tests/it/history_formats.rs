@@ -47,8 +47,8 @@ fn operations_with_call_and_return_are_judged() {
 #[test]
 fn the_reports_of_etcds_clients_are_one_history() {
     let (code, text) = check(&fixtures().join("etcd"), &[]);
-    assert_eq!(code, Some(0), "{text}");
-    assert!(text.contains("valid, weakly tested (8 operations)"), "{text}");
+    assert_eq!(code, Some(3), "{text}");
+    assert!(text.contains("not exercised (8 operations)"), "{text}");
     assert!(text.contains("one history of 2 files"), "{text}");
 }
 

@@ -70,8 +70,8 @@ fn watch(revisions: &[i64]) -> String {
 #[test]
 fn a_part_of_a_report_keeps_the_violations_that_no_other_client_explains() {
     for (requests, code, words) in [
-        (vec![put(50), get(60, 55), put(70)], 0, "weakly tested"),
-        (vec![get(60, 55)], 0, "weakly tested"),
+        (vec![put(50), get(60, 55), put(70)], 3, "also revisions: valid"),
+        (vec![get(60, 55)], 3, "also revisions: valid"),
         (vec![put(50), put(40)], 1, "revision went back"),
         (vec![put(50), get(60, 50), get(55, 50)], 1, "stale read"),
         (vec![put(50), get(60, 45)], 1, "lost write"),
@@ -80,7 +80,7 @@ fn a_part_of_a_report_keeps_the_violations_that_no_other_client_explains() {
     }
     let part = operations(&[put(50), put(52)]);
     for (revisions, code, words) in [
-        ([50, 51, 52], 0, "weakly tested"),
+        ([50, 51, 52], 3, "also revisions: valid"),
         ([50, 51, 53], 1, "missing event"),
     ] {
         expect(
@@ -104,12 +104,12 @@ fn only_a_whole_report_is_a_plain_pass() {
     let requests = (OPERATIONS, &*operations(&[2, 3, 4, 5].map(put)));
     let (whole, skipping) = (watch(&[2, 3, 4, 5]), watch(&[2, 4, 5]));
     expect(&[requests, (WATCH, &whole)], &[], 0, ": valid (");
-    expect(&[requests], &[], 0, "weak: the report has no watches");
+    expect(&[requests], &[], 0, "it has no watches");
     expect(
         &[requests, (WATCH, &whole), ("client-3-watch.json", "")],
         &[],
-        0,
-        "weak: a file is empty",
+        3,
+        "a file is empty",
     );
     expect(
         &[requests, (WATCH, &whole[..whole.len() - 9])],

@@ -62,10 +62,7 @@ fn late_is_not_lost() {
         file,
         &[],
         1,
-        &[
-            "Nothing was lost for good, and the final reads agree",
-            "valid with `--consistency eventual`",
-        ],
+        &["Nothing was lost for good, and the final reads agree"],
     );
     expect(file, EVENTUAL, 0, &["2 elements stable"]);
     fs::write(file, broadcast("[4]")).unwrap();

@@ -76,6 +76,7 @@ mod plain_stories;
 mod planted;
 mod postgres;
 mod procedures;
+mod promises_of_models;
 mod races;
 mod raft_groups;
 mod raft_guide;

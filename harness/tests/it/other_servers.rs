@@ -78,7 +78,8 @@ fn each_key_that_a_start_lacks_is_named() {
 fn a_node_that_lags_is_named_with_the_way_on() {
     let advice = [
         "lags: without any fault it answered a read with old data",
-        "--consistency eventual",
+        "has to state its weaker promise",
+        "The nodes replied `OK` to the write",
     ];
     says(LAGS, RUN, 1, &advice);
     says(

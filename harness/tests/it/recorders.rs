@@ -12,11 +12,12 @@ fn lines(records: &[&str]) -> String {
 fn an_object_without_its_value_holds_none() {
     let put = "{'op':'put','input':{'value':'p'},'start':3,'end':4,'result':{'type':'done'}}";
     let get = "{'op':'get','input':{},'start':5,'end':6,'result':{'type':'found','value':'p'}}";
-    expect(&lines(&[put, get]), "", Plain, "not read: `");
+    expect(&lines(&[put, get]), "", Refused, "ignore=result.type");
+    let option = "--columns ignore=result.type";
     for nothing in ["{}", "{'type':'absent'}"] {
         let at = |time: u32| format!("{{'op':'get','start':{time},'end':{time},'result':{nothing}}}");
-        expect(&lines(&[&at(1), put, get]), "", Plain, "");
-        expect(&lines(&[put, get, &at(9)]), "", Invalid, "");
+        expect(&lines(&[&at(1), put, get]), option, Plain, "");
+        expect(&lines(&[put, get, &at(9)]), option, Invalid, "");
     }
     let maps = |found| {
         let get = format!("{{'op':'get','start':5,'end':6,'result':{found}}}");
@@ -130,7 +131,8 @@ fn a_compare_and_set_has_words_and_tags() {
             "op,expected,value,status put,,1,ok cas,1,2,{word} get,,{found},ok"
         ))
     };
-    expect(&rows("mismatch", 1), "", Plain, "");
+    expect(&rows("mismatch", 1).replace("cas,1", "cas,3"), "", Plain, "");
+    expect(&rows("mismatch", 1), "", Invalid, "");
     expect(&rows("mismatch", 2), "", Invalid, "");
     expect(&rows("nope", 1), "", Refused, "--columns fail=status:nope");
     expect(&rows("nope", 2), "--columns fail=status:nope", Invalid, "");
@@ -173,7 +175,7 @@ fn expect_initial(history: &str, initial: &str, answer: Answer) {
 
 #[test]
 fn initial_values_are_the_same_inline_and_from_a_file() {
-    let bank = edn("read nil > ok {0 40 1 50}; transfer [0 1 5] > ok [0 1 5]");
+    let bank = edn("transfer [0 1 5] > ok [0 1 5]; read nil > ok {0 40 1 50}");
     let keyed = |text: &str, key: &str| text.replace("{:process", &format!("{{:key {key} :process"));
     let twice = "txn [[:r 1 nil] [:w 2 5]] > ok [[:r 1 5] [:w 2 5]]";
     for (history, right, wrong) in [
@@ -194,7 +196,7 @@ fn initial_values_are_the_same_inline_and_from_a_file() {
         (table("op,key,value get,1,7 get,2,"), "{'1':7}", "[[2,7]]"),
         (table("op,value get,7"), "7", "8"),
         (edn("read nil > ok {:a 1}"), "{'a':1}", "3"),
-        (table("op,value enqueue,3 dequeue,1"), "[1,2]", "[2,1]"),
+        (table("op,value enqueue,3 dequeue,1"), "[1,2]", "[2,4]"),
         (keyed(&edn("generate nil > ok 4"), ":k"), "{'k':[3]}", "{'k':[4]}"),
     ] {
         expect_initial(&history, right, Plain);

@@ -351,7 +351,7 @@ fn a_line_of_a_trace_is_valid_exactly_if_the_checker_reads_it() {
     ]);
     for kind in described_values(&parts["kind"]).into_iter().chain([UNKNOWN]) {
         let whole = json!({
-            "e": kind, "n": "a", "node": "n1", "term": 1, "to": "b", "last": 1, "entry": [1, 1, 7], "voters": ["a"], "index": 1,
+            "e": kind, "n": "a", "node": "n1", "term": 1, "to": "b", "last": 1, "entry": [1, 1, 7], "voters": ["a"], "index": 1, "id": 1,
         });
         for (member, _) in keys(&parts["event"]) {
             let mut without = whole.clone();

@@ -480,8 +480,8 @@ fn opaque_versions_and_put_if_absent_need_no_script() {
                 ]
                 .concat(),
             ),
-            0,
-            "weak",
+            3,
+            "is not known",
         ),
         // That tag belongs to another value.
         (

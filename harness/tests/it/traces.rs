@@ -248,7 +248,9 @@ fn a_trace_may_come_through_a_pipe_and_the_files_of_single_nodes_get_no_pass() {
         fs::write(home.path().join(name), text).unwrap();
     }
     let verdict = |files| json(&output(home.path(), &format!("check --json {files}")))["verdict"].clone();
-    assert_eq!([verdict("a b"), verdict("a a")], ["not-exercised", "valid"]);
+    assert_eq!([verdict("a b"), verdict("a a")], ["invalid", "valid"]);
+    fs::write(home.path().join("later"), lines[1].replace('2', "3")).unwrap();
+    assert_eq!(verdict("a later"), "not-exercised");
 
     let mut check = partita(&["check", "-"]);
     let piped = check

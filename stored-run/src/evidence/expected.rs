@@ -56,6 +56,10 @@ pub struct Checking {
     pub consistency: Level,
     pub time: Duration,
     pub memory_bytes: u64,
+    /// These are as in [`Options`]. A run that does not say so did not ask for the order of sends.
+    pub lease: Option<Duration>,
+    pub overdraft: bool,
+    pub orders_sends: bool,
 }
 
 /// The operations that a pass needs.
@@ -147,6 +151,9 @@ impl Checking {
             before: InitialState::nothing(),
             memory_bytes_max: self.memory_bytes,
             consistency: self.consistency,
+            lease: self.lease,
+            overdraft: self.overdraft,
+            reorders_sends: !self.orders_sends,
             ..Options::default()
         }
     }

@@ -87,6 +87,8 @@ pub struct Completion {
     pub node: Option<String>,
     /// Why the operation is `Fail` or `Info`.
     pub error: Option<String>,
+    /// The reply as it came, or its beginning. A finding quotes it.
+    pub reply: Option<String>,
 }
 
 impl Completion {
@@ -108,6 +110,7 @@ impl Completion {
             value,
             observed: None,
             node: None,
+            reply: None,
             error: None,
         }
     }
@@ -130,6 +133,7 @@ impl Completion {
             value: request.value.clone(),
             observed: None,
             node: None,
+            reply: None,
             error: Some(error.into()),
         }
     }

@@ -268,6 +268,10 @@ pub struct RunDefaults {
     pub cold_keys: Option<u32>,
     /// Whether single keys may go without reads or writes for longer than `max_outage`.
     pub blocks_keys: bool,
+    /// How long a lock is held at least, if it can expire.
+    pub lease: Option<Duration>,
+    /// Whether accounts may have negative balances.
+    pub overdraft: bool,
     /// Whether its keys may begin with any letter. If this is not set, those of a definition do.
     pub spreads_keys: Option<bool>,
 }

@@ -1,6 +1,7 @@
 //! The client that makes the calls of a definition: fills in request templates, and tries other nodes where that is safe.
 
 mod cookies;
+mod filling;
 mod redirects;
 mod session;
 mod steps;
@@ -23,10 +24,10 @@ use self::session::{NoLogin, Session};
 use self::steps::Prepared;
 use super::DefinedTarget;
 use super::extract_from_response::{Condition, Pointer};
-use super::reply::{ResponseMatcher, any_matches};
+use super::reply::{ResponseMatcher, any_doubts, any_matches};
 use super::request::{Location, RequestSpec};
 use super::saved_values::{Origin, Saved};
-use super::template::{COOKIE_OF, Encoding, FIELD_OF, Template};
+use super::template::{Encoding, FIELD_OF, Template};
 use super::transport::Transport;
 use crate::client_skeleton::{Driver, OpError, not_sent, to_json};
 use crate::http::HttpResponse;
@@ -38,6 +39,9 @@ pub(super) const PLACEHOLDERS: &[&str] = &["key", "value", "from", "to", "client
 /// Those by which a server tells a request that it has seen before.
 pub(super) const CLIENT_NUMBER: &str = "client_number";
 pub(super) const SEQUENCE: &str = "sequence";
+
+/// For a system whose keys are numbers.
+pub(super) const KEY_NUMBER: &str = "key_number";
 
 /// Those that only the calls of an ordered map have.
 pub(super) const MAP_PLACEHOLDERS: &[&str] = &["space", "snapshot"];
@@ -267,6 +271,10 @@ impl Driver for CallClient {
         let Some(call) = self.calls.get(f) else {
             return Err(OpError::Definite(format!("the definition has no `{f}`")));
         };
+        if call.says(KEY_NUMBER) && !self.target.state.life_cycle.are_nodes_ours() {
+            let why = "a {key_number} can't have the prefix that keeps a run's keys from the others of an attached cluster";
+            return Err(OpError::Definite(not_sent(why)));
+        }
         if let Some(name) = call.missing_field(self.object, request) {
             let why = format!("there is no {{{name}}} in {}", to_json(request.value));
             return Err(OpError::Definite(not_sent(why)));
@@ -424,7 +432,13 @@ impl CallClient {
             Ok(answer) => {
                 let attempt = filled.interpret(self.object, request, &answer);
                 self.note_observed(call, request, &attempt, &answer);
-                attempt
+                match attempt {
+                    Attempt::Done(done) => Attempt::Done(Completion {
+                        reply: Some(self.target.state.life_cycle.mask(answer.described())),
+                        ..done
+                    }),
+                    other => other,
+                }
             }
             Err(OpError::Definite(why)) => Attempt::Unreachable(Completion::refused(request, why)),
             Err(error) => Attempt::Done(error.complete(request)),
@@ -442,35 +456,7 @@ impl CallClient {
         is_harmless: bool,
         deadline: Instant,
     ) -> Result<HttpResponse, OpError> {
-        let fill = |name: &str, form, location| {
-            let cookie = name
-                .starts_with(COOKIE_OF)
-                .then(|| self.cookie(name).unwrap_or_default());
-            let value = match (name, cookie.or_else(|| saved.get(name).cloned())) {
-                (_, Some(text)) if (form, location) == (Encoding::Plain, Location::Body) => {
-                    return text.into();
-                }
-                (_, Some(text)) => return written(&text.as_str().into(), form, location),
-                ("client", _) => return written(&self.name.as_str().into(), form, location),
-                ("local", _) => return (self.reads == Reads::Local).to_string().into(),
-                _ => argument(self.object, request, name),
-            };
-            match value.unwrap_or(&Value::Null) {
-                value if name == DIRECTORY && location == Location::Body => {
-                    written(value, form, Location::Header)
-                }
-                value if name != "key" && padding::is_padded(value) => {
-                    self.padded(call, name, value, form, location)
-                }
-                value => written(value, form, location),
-            }
-        };
-        let in_body = if call.is_form {
-            Location::Path
-        } else {
-            Location::Body
-        };
-        let mut sent = call.ask.fill(in_body, fill)?;
+        let mut sent = self.filled(call, request, saved)?;
         let stays = self.stays(request.f);
         let mut redirects = 0;
         loop {
@@ -478,7 +464,7 @@ impl CallClient {
             let mut outgoing = self.target.outgoing(node, node.client, sent.clone())?;
             self.add_session(&mut outgoing.headers, path, saved)?;
             add_headers(&mut outgoing.headers, &call.headers, |name, form| {
-                fill(name, form, Location::Header)
+                self.placeholder((call, request, saved), name, form, Location::Header)
             })?;
             let left = deadline.saturating_duration_since(Instant::now());
             let answer = self.transport.send(outgoing, left).await;
@@ -498,7 +484,7 @@ impl CallClient {
                 return Err(OpError::unclear("a padded value that ends with the connection"));
             }
             let says = |list: &[ResponseMatcher]| any_matches(list, &answer);
-            let is_certain = says(&call.elsewhere) && !says(&call.info) && !says(&call.fail);
+            let is_certain = says(&call.elsewhere) && !any_doubts(&call.info, &answer) && !says(&call.fail);
             let is_plain = !says(&call.null) && !says(&call.done) && !says(&call.fail);
             let may_follow = (is_certain || (is_harmless && is_plain)) && !stays && redirects < REDIRECTS_MAX;
             let redirect = self.redirect(&answer, is_harmless.then_some((*at, path)));
@@ -512,25 +498,6 @@ impl CallClient {
                 },
             }
             redirects += 1;
-        }
-    }
-
-    /// Formats a padded value where the definition expects a number. A number reads the same as JSON and as text, so a system
-    /// may compare one from a path with one from a body. Therefore it is JSON everywhere, unless a body adds the quotes.
-    fn padded(
-        &self,
-        call: &Call,
-        name: &str,
-        value: &Value,
-        form: Encoding,
-        at: Location,
-    ) -> Cow<'static, str> {
-        let stores_text = |call: &Call| ["value", "from", "to"].iter().any(|name| call.quotes(name));
-        match (form, at) {
-            (Encoding::Plain, Location::Body) if call.quotes(name) => written(value, form, Location::Header),
-            (Encoding::Plain, Location::Body) => written(value, form, at),
-            _ if self.calls.values().any(stores_text) => written(value, form, at),
-            _ => written(&Value::Str(to_json(value)), form, at),
         }
     }
 }

@@ -14,7 +14,9 @@ use serde_json::Value as Json;
 use super::call_client::{Attempt, CONDITIONAL, Call, only_reads};
 use super::error_heuristics;
 use super::extract_from_response::{self, Condition, NOT_DONE, Pointer, is_set, signature_in};
-use super::reply::{self, ERROR, LINE, ResponseMatcher, SUCCESS, any_confirms, any_matches, describe};
+use super::reply::{
+    self, ERROR, LINE, ResponseMatcher, SUCCESS, any_confirms, any_doubts, any_matches, describe,
+};
 use crate::http::HttpResponse;
 use crate::{Completion, Request};
 
@@ -66,7 +68,7 @@ impl Call {
             true => Attempt::Redirect(completion),
             false => Attempt::Done(completion),
         };
-        if says(&self.info) {
+        if any_doubts(&self.info, answer) {
             return open(Completion::unknown(request, answer.described()));
         }
         if says(&self.fail) {
@@ -80,22 +82,31 @@ impl Call {
             return Attempt::Redirect(Completion::refused(request, answer.described()));
         }
         let json = extract_from_response::json(body);
-        let completion = self.outcome(object, request, answer, &json);
+        let completion = match self.outcome(object, request, answer, &json) {
+            // A node that is killed ends the connection too.
+            Ok(it) if answer.status == LINE && !answer.is_framed && it.value.as_unreadable().is_some() => {
+                Ok(Completion::unclear(
+                    request,
+                    format!("a line that may be cut off: {}", answer.described()),
+                ))
+            }
+            completion => completion,
+        };
         match self.unexplained(object, request, answer, &json, &completion) {
-            Some(member) => open(unlisted(request, answer, member)),
-            None => completion.map_or_else(open, Attempt::Done),
+            Some(member) => open(unlisted(request, answer, &member)),
+            None => completion.map_or_else(|it| open(*it), Attempt::Done),
         }
     }
 
     /// For a reply that HTTP does not vouch for: the part of it that keeps it from counting, as in [`reply::remark`].
-    fn unexplained<'a>(
+    fn unexplained(
         &self,
         object: &str,
         request: Request<'_>,
         answer: &HttpResponse,
-        json: &'a Json,
-        completion: &Result<Completion, Completion>,
-    ) -> Option<&'a str> {
+        json: &Json,
+        completion: &Result<Completion, Box<Completion>>,
+    ) -> Option<String> {
         let completion = completion
             .as_ref()
             .ok()
@@ -104,28 +115,30 @@ impl Call {
             || self.ok.as_ref().is_some_and(|it| it.holds(json))
             || self.null.iter().any(|it| match it {
                 ResponseMatcher::If(condition) => condition.matches(json) && condition.is_set(json),
-                _ => it.matches(answer) && completion.outcome == Outcome::Ok,
+                _ => {
+                    it.matches(answer)
+                        && completion.outcome == Outcome::Ok
+                        && completion.value.as_unreadable().is_none()
+                }
             });
         if is_listed {
             return None;
         }
         let is_expected = |name: &str, value: &Json| {
             matches!(request.key, Some(Value::Str(key)) if value == key)
-                || self
-                    .observed
-                    .as_ref()
-                    .is_some_and(|it| it.steps().0.first() == Some(&name))
+                || (self.observed.iter().chain(&self.value)).any(|it| it.steps().0.first() == Some(&name))
         };
         // In a reply that tells of an error, `ok` is false too. Only a call that depends on its object has another reason for that.
         if completion.outcome == Outcome::Fail {
-            return reply::remark(json, is_expected).or((!CONDITIONAL.contains(&request.f)).then_some(""));
+            return reply::remark(json, is_expected)
+                .or((!CONDITIONAL.contains(&request.f)).then(String::new));
         }
         let (signature, is_ok) = (signature_in(object, request.f), completion.outcome == Outcome::Ok);
         // A line tells of an error as it tells of a value. Only one that a client could have written is beyond doubt.
         if answer.status == LINE
             && !(is_ok && signature.returns_written && completion.value.as_unreadable().is_none())
         {
-            return Some("");
+            return Some(String::new());
         }
         let has_result = signature.has_result || object::find(object).is_none();
         let is_result = has_result && (!json.is_object() || self.value.is_none());
@@ -138,18 +151,27 @@ impl Call {
     }
 
     /// Whether one of the texts or conditions of `null` is in the answer. They never outweigh a value.
-    fn has_words_for_null(&self, answer: &HttpResponse, json: &Json) -> bool {
-        let is_plain = is_success(answer.status) && !error_heuristics::is_error(json);
+    fn has_words_for_null(&self, request: Request<'_>, answer: &HttpResponse, json: &Json) -> bool {
+        let is_plain = is_success(answer.status) && !self.has_error(json, true);
+        let is_text = !reply::is_http(answer.status) && json.is_string();
         let has_value = match &self.value {
             Some(pointer) => pointer.find(json).is_some_and(|it| is_set(&it)),
             None => !json.is_string() || extract_from_response::is_item(&extract_from_response::value(json)),
         };
         self.null.iter().any(|it| match it {
             ResponseMatcher::Status(_) => false,
-            // An error of HTTP must equal the text: `not found` is also in `leader not found`.
-            ResponseMatcher::Text(_) => {
-                !has_value && (is_plain || !reply::is_http(answer.status)) && it.matches(answer)
+            ResponseMatcher::Text(words) if is_text || is_plain && json.is_string() => {
+                let (text, key) = (
+                    answer.text(),
+                    request.key.map(Value::to_string).unwrap_or_default(),
+                );
+                let is_about_key = |(before, after)| {
+                    self.reads_text() && !is_text || error_heuristics::is_about_key(before, after, &key)
+                };
+                !has_value && reply::around(&text, words).any(is_about_key)
             }
+            // An error in JSON must equal the text.
+            ResponseMatcher::Text(_) => !has_value && is_plain && it.matches(answer),
             // An error may leave the same fields empty.
             ResponseMatcher::If(condition) => {
                 condition.matches(json)
@@ -165,7 +187,7 @@ impl Call {
         request: Request<'_>,
         answer: &HttpResponse,
         json: &Json,
-    ) -> Result<Completion, Completion> {
+    ) -> Result<Completion, Box<Completion>> {
         let (status, body) = (answer.status, &answer.body[..]);
         // The page of a server's error may quote the code that would have written the right words.
         let is_error_page = status >= 500 && body.trim_ascii_start().starts_with(b"<");
@@ -178,7 +200,7 @@ impl Call {
         };
         // Unlike JSON, a text does not show that its end is missing.
         let is_whole = || answer.is_framed || body.trim_ascii_end().ends_with(b"</html>");
-        if is_success && self.reads_text() && !is_whole() {
+        if is_success && self.reads_text() && self.ask.is_http() && !is_whole() {
             return Ok(Completion::unclear(
                 request,
                 "a text without a length, which may be cut off",
@@ -214,7 +236,7 @@ impl Call {
                 ResponseMatcher::Text(null) => error_heuristics::words(json).any(|words| words == null),
                 ResponseMatcher::If(_) => false,
             };
-            if self.null.iter().any(is_null) || self.has_words_for_null(answer, json) {
+            if self.null.iter().any(is_null) || self.has_words_for_null(request, answer, json) {
                 return Ok(extract_from_response::done(
                     object,
                     request,
@@ -227,7 +249,7 @@ impl Call {
             }
         }
         if !is_success {
-            return Err(unconfirmed(request, answer));
+            return Err(unconfirmed(request, answer).into());
         }
         Ok(self.understand(object, request, answer, json, is_done))
     }
@@ -267,7 +289,7 @@ impl Call {
         };
         // Without a pointer, any text of HTTP is a result.
         let may_have_words = self.value.is_some() || !self.ask.is_http() || !json.is_string();
-        if self.null.iter().any(is_null) || may_have_words && self.has_words_for_null(answer, json) {
+        if self.null.iter().any(is_null) || may_have_words && self.has_words_for_null(request, answer, json) {
             return done(None);
         }
         if !is_success {
@@ -279,7 +301,7 @@ impl Call {
         // A bare `false` may be the result that a script expects, and so may what `value` points to.
         let is_denied = self.value.is_none() && json.is_object() && error_heuristics::denies(json);
         let is_unclear = may_be_cut_off(answer) && !body.is_empty()
-            || !is_vouched_for && (self.is_doubtful(json) || is_denied);
+            || !is_vouched_for && (self.is_doubtful(json, false) || is_denied);
         match self
             .ok
             .as_ref()
@@ -309,9 +331,17 @@ impl Call {
     }
 
     /// Whether an answer with a success status may be an error. A form that is refused comes back as a page with a 200.
-    fn is_doubtful(&self, json: &Json) -> bool {
-        error_heuristics::is_error(json)
+    fn is_doubtful(&self, json: &Json, is_built_in: bool) -> bool {
+        self.has_error(json, is_built_in)
             || self.is_form && json.as_str().is_some_and(|it| it.starts_with('<'))
+    }
+
+    /// Whether anything beside the result may be a refusal. Without a pointer, all that is inside a reply is the result of a user's own type.
+    fn has_error(&self, json: &Json, is_built_in: bool) -> bool {
+        let result = self.value.as_ref().map(|it| it.steps().0);
+        error_heuristics::is_error(json)
+            || (is_built_in || result.is_some())
+                && error_heuristics::has_refusal(json, &result.unwrap_or_default())
     }
 
     /// Whether the answer is a page that the user's check is to get whole. A `get` may be for one, unless it is known to give JSON.
@@ -330,7 +360,7 @@ impl Call {
         is_done: bool,
     ) -> Completion {
         let unclear = || Completion::unclear(request, describe(answer.status, &answer.body));
-        let is_error = !self.reads_text() && self.is_doubtful(json);
+        let is_error = !self.reads_text() && self.is_doubtful(json, true);
         if let Some(ok) = &self.ok {
             let is_left_out = self.missing_is_false && json.is_object() && ok.is_missing(json) && !is_error;
             match ok.decide(json) {
@@ -394,7 +424,9 @@ impl Call {
             return Completion::unknown(request, Cause::NoResultYet.error(answer));
         }
         if is_understood {
-            return if is_error && !is_vouched_for {
+            // `{"ok": false}` may mean "no value", but only `null` can say so.
+            let is_denied = is_nothing && json.is_object() && error_heuristics::denies(json);
+            return if (is_error || is_denied) && !is_vouched_for {
                 unclear()
             } else {
                 completion

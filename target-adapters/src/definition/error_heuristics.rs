@@ -44,6 +44,33 @@ const DOUBTS: &[&str] = &[
     "busy",
     "notready",
 ];
+/// Members that hold the number of an error, unless it is 0 or a success of HTTP.
+const CODES: &[&str] = &["code", "errcode", "errno", "errorcode", "statuscode"];
+/// Parts of the names of members by which a node refuses, besides the doubts.
+const REFUSALS: &[&str] = &[
+    "wrongleader",
+    "redirect",
+    "reject",
+    "refus",
+    "denied",
+    "abort",
+    "fail",
+];
+/// Objects that replies have around what they say, or for a success.
+const WRAPPERS: &[&str] = &[
+    "header",
+    "responseheader",
+    "meta",
+    "metadata",
+    "status",
+    "result",
+    "response",
+    "done",
+    "ok",
+    "success",
+];
+/// What may stand before the message of an error.
+const ERROR_PREFIXES: &[&str] = &["err", "error", "key", "the"];
 const NO_SUCH_KEY: &[&str] = &[
     "keynotfound",
     "nosuchkey",
@@ -97,6 +124,51 @@ pub(super) fn is_error(answer: &Json) -> bool {
     members(answer, ERROR_MEMBERS).any(is_set)
         || members(answer, REMARKS).any(is_bad)
         || (!is_damaged && is_bad(answer))
+}
+
+/// Whether anything in the answer may be a refusal, at any depth of its objects. `result` is the path of what holds the user's own data.
+pub(super) fn has_refusal(answer: &Json, result: &[&str]) -> bool {
+    let Json::Object(all) = answer else { return false };
+    all.iter().any(|(name, value)| {
+        let inner = match result.split_first() {
+            Some((first, [])) if first == name => return false,
+            Some((first, rest)) if first == name => rest,
+            _ => &[],
+        };
+        let name = letters(name);
+        let is_named = || DOUBTS.iter().chain(REFUSALS).any(|it| name.contains(it));
+        match value {
+            Json::Bool(is_true) => *is_true && is_named(),
+            Json::Number(code) => CODES.contains(&&*name) && !matches!(code.as_i64(), Some(0 | 200..=299)),
+            Json::Object(members) => {
+                let is_empty_error = members.is_empty() && ERROR_MEMBERS.contains(&&*name);
+                is_named() && !is_empty_error || is_error(value) || denies(value) || has_refusal(value, inner)
+            }
+            _ => false,
+        }
+    })
+}
+
+pub(super) fn is_wrapper(name: &str) -> bool {
+    WRAPPERS.contains(&letters(name).as_str())
+}
+
+/// Whether words of an error, with this text before and after them, are about the key. `not found` is also in `leader not found`, and in
+/// `UNAVAILABLE: not found`.
+pub(super) fn is_about_key(before: &str, after: &str, key: &str) -> bool {
+    // gRPC gives any exception of a server this code.
+    let before = before.strip_prefix("UNKNOWN:").unwrap_or(before);
+    let (origin, clause) = before.rsplit_once(':').unwrap_or(("", before));
+    let is_filler = |word: &str| {
+        letters(word).is_empty() || letters(word) == letters(key) || ERROR_PREFIXES.contains(&&*letters(word))
+    };
+    let is_calm = |text: &str| {
+        let said = Json::from(String::from_iter(
+            text.split([' ', ':']).filter(|it| !is_filler(it)),
+        ));
+        !is_doubt(&said) && !letters(text).contains("leader") || is_absence(&text.into())
+    };
+    clause.split(' ').all(is_filler) && is_calm(origin) && is_calm(after)
 }
 
 /// If the answer is a page of HTML, whether it looks like that of an error. The title decides, as any page may have such words in

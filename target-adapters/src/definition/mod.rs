@@ -110,6 +110,8 @@ struct ClusterState {
     binds_clients: bool,
     /// The number of the latest client.
     clients: Mutex<Option<u64>>,
+    /// The number of each key that a `{key_number}` has stood for.
+    key_numbers: Mutex<std::collections::BTreeMap<Option<partita_history::Value>, i64>>,
     own_program: PathBuf,
     shipped_roles: Vec<ShippedRole>,
     life_cycle: LifeCycle,

@@ -382,7 +382,11 @@ impl Source<'_> {
             } else if [
                 OF_FIRST,
                 FROM_ZERO,
-                &[call_client::CLIENT_NUMBER, call_client::SEQUENCE],
+                &[
+                    call_client::CLIENT_NUMBER,
+                    call_client::SEQUENCE,
+                    call_client::KEY_NUMBER,
+                ],
             ]
             .concat()
             .contains(&name.as_str())

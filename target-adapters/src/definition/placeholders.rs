@@ -236,7 +236,7 @@ pub(super) fn named(cluster: &[Node], text: &str) -> Option<usize> {
     let text = text.trim();
     let is_at = |address: &std::net::SocketAddr| {
         let address = address.to_string();
-        text.split(['/', '@', '=', ',']).any(|part| part == address)
+        text.split(['/', '@', '=', ',', ' ']).any(|part| part == address)
     };
     let is_meant = |node: &Node| {
         text == node.name

@@ -100,6 +100,15 @@ fn parse(path: &Path) -> Result<FileDescriptorProto, String> {
     }
     let bytes = fs::read(path).map_err(|error| no_file(path, &error))?;
     let (text, _, _) = encoding_rs::UTF_8.decode(&bytes);
+    if text
+        .lines()
+        .any(|it| it.trim_start().starts_with("edition") && it.contains("= \"20"))
+    {
+        let path = path.display();
+        return Err(format!(
+            "`{path}` has an `edition`, and editions are not supported: name a copy that begins with syntax = \"proto3\""
+        ));
+    }
     let mut file =
         protox_parse::parse(&path.display().to_string(), &text).map_err(|error| format!("{error:?}"))?;
     (file.options, file.extension) = (None, Vec::new());

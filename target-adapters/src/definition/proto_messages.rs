@@ -133,7 +133,16 @@ fn fit(json: &mut Json, message: &MessageDescriptor) -> Result<(), String> {
                         "`{name}` has the type bytes, which JSON writes in base64, as in \"{{key:base64}}\" or \"{{value:base64}}\""
                     ));
                 }
+                Kind::Message(inner) if inner.full_name() == "google.protobuf.StringValue" => {
+                    *value = text(value).into()
+                }
                 Kind::Message(inner) => fit(value, &inner)?,
+                Kind::Bytes | Kind::Enum(_) | Kind::Bool => {}
+                _ if value.as_str().is_some_and(|it| it.parse::<f64>().is_err()) => {
+                    return Err(format!(
+                        "`{name}` is a number, and can't take the text {value:.40}; for a key, write {{key_number}}"
+                    ));
+                }
                 _ => {}
             }
         }

@@ -60,6 +60,11 @@ impl HttpResponse {
         }
     }
 
+    /// Its body without padding, which holds any short text by chance.
+    pub(super) fn text(&self) -> String {
+        padding::elided(&String::from_utf8_lossy(&self.body)).to_string()
+    }
+
     /// Whether its protocol has no objection.
     pub(super) fn is_success(&self) -> bool {
         matches!(self.status, SUCCESS | LINE | 200..300)
@@ -95,23 +100,39 @@ impl HttpResponse {
     }
 }
 
-/// What a reply says besides that all is well: a member's name, or nothing for the reply as a whole. Outside HTTP, servers put their
+/// What a reply says besides that all is well: a member's path, or nothing for the reply as a whole. Outside HTTP, servers put their
 /// refusals into successful replies, so such a one confirms nothing. Members that are expected don't count.
-pub(super) fn remark(reply: &Json, is_expected: impl Fn(&str, &Json) -> bool) -> Option<&str> {
+pub(super) fn remark(reply: &Json, is_expected: impl Fn(&str, &Json) -> bool) -> Option<String> {
+    /// The numbers inside a header count revisions and terms.
+    fn inside(name: &str, value: &Json, is_nested: bool) -> Option<String> {
+        let is_plain = match value {
+            Json::String(text) => error_heuristics::is_no_error(text),
+            Json::Number(_) if is_nested => true,
+            Json::Object(members) if error_heuristics::is_wrapper(name) => {
+                let inner = members.iter().find_map(|(name, value)| inside(name, value, true));
+                return Some(format!("{name}/{}", inner?));
+            }
+            _ => !is_set(value),
+        };
+        (!is_plain).then(|| name.to_owned())
+    }
     let Json::Object(members) = reply else {
-        return (!reply.is_number() && reply != "OK").then_some("");
+        return (!reply.is_number() && reply != "OK").then(String::new);
     };
-    let is_plain = |value: &Json| match value {
-        Json::String(text) => error_heuristics::is_no_error(text),
-        Json::Bool(_) | Json::Number(_) => !is_set(value),
-        _ => true,
-    };
-    let first = members
-        .iter()
-        .find(|(name, value)| !is_plain(value) && !is_expected(name, value));
-    first
-        .filter(|_| !error_heuristics::affirms(reply))
-        .map(|(name, _)| name.as_str())
+    let mut others = members.iter().filter(|(name, value)| !is_expected(name, value));
+    let first = others.find_map(|(name, value)| inside(name, value, false));
+    first.filter(|_| !error_heuristics::affirms(reply))
+}
+
+/// What stands before and after each place where a text has these whole words.
+pub(super) fn around<'a>(text: &'a str, words: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let is_word = |it: char| it.is_ascii_alphanumeric() || it == '_';
+    let places = text.match_indices(words).filter(|_| !words.is_empty());
+    let parts = places.map(|(at, _)| (&text[..at], &text[at + words.len()..]));
+    parts.filter(move |(before, after)| {
+        !(words.starts_with(is_word) && before.ends_with(is_word)
+            || words.ends_with(is_word) && after.starts_with(is_word))
+    })
 }
 
 /// Matches a response by its status, by a text in its body, or by a condition.
@@ -126,11 +147,17 @@ pub(super) fn any_matches(list: &[ResponseMatcher], answer: &HttpResponse) -> bo
     list.iter().any(|it| it.matches(answer))
 }
 
+/// The same for `info`, where a part of a word is enough: a doubt convicts nobody.
+pub(super) fn any_doubts(list: &[ResponseMatcher], answer: &HttpResponse) -> bool {
+    let is_part = |it: &ResponseMatcher| matches!(it, ResponseMatcher::Text(text) if !text.is_empty() && answer.text().contains(text));
+    list.iter().any(|it| is_part(it) || it.matches(answer))
+}
+
 /// The same for `done`. A line must begin with its text, or `OK` would match `NOT OK`.
 pub(super) fn any_confirms(list: &[ResponseMatcher], answer: &HttpResponse) -> bool {
     list.iter().any(|it| match it {
         ResponseMatcher::Text(text) if answer.status == LINE => {
-            answer.body.trim_ascii().starts_with(text.as_bytes()) && !text.is_empty()
+            around(answer.text().trim(), text).any(|(before, _)| before.is_empty())
         }
         _ => it.matches(answer),
     })
@@ -158,10 +185,7 @@ impl ResponseMatcher {
         }
         match self {
             ResponseMatcher::Status(named) => answer.status == *named,
-            // Long padding holds any short text by chance.
-            ResponseMatcher::Text(text) => {
-                !text.is_empty() && padding::elided(&String::from_utf8_lossy(&answer.body)).contains(text)
-            }
+            ResponseMatcher::Text(text) => around(&answer.text(), text).next().is_some(),
             ResponseMatcher::If(condition) => condition.matches(&extract_from_response::json(&answer.body)),
         }
     }

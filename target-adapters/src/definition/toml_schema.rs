@@ -215,6 +215,9 @@ pub(super) struct Run {
     pub(super) max_outage: Option<Text>,
     pub(super) max_outage_per_key: Option<bool>,
     pub(super) spread_keys: Option<bool>,
+    pub(super) lease: Option<Text>,
+    #[serde(default)]
+    pub(super) overdraft: bool,
     #[serde(default, alias = "stable-leader")]
     pub(super) stable_leader: bool,
     #[serde(alias = "cold-keys")]
@@ -268,6 +271,7 @@ pub(super) struct Client {
     pub(super) info: Matchers,
     pub(super) fail: Matchers,
     pub(super) retry: Matchers,
+    pub(super) trust_status: bool,
     pub(super) leader: Option<Text>,
     pub(super) proto: Option<Spanned<Texts>>,
     pub(super) reply_ends: Option<Texts>,

@@ -48,6 +48,15 @@ const CODES: [&str; 17] = [
     "DATA_LOSS",
     "UNAUTHENTICATED",
 ];
+/// Those that a call can get although it has taken effect, by gRPC's description of its codes and of when its libraries give them.
+pub(super) const INDEFINITE_CODES: [&str; 6] = [
+    "CANCELLED",
+    "UNKNOWN",
+    "DEADLINE_EXCEEDED",
+    "INTERNAL",
+    "UNAVAILABLE",
+    "DATA_LOSS",
+];
 const READ_BYTES: usize = 64 << 10;
 
 trait Stream: AsyncRead + AsyncWrite + Unpin + Send {}
@@ -59,6 +68,8 @@ pub(super) struct Transport {
     http: HttpTransport,
     grpc: Mutex<BTreeMap<SocketAddr, grpc::Connection>>,
     redis: Mutex<BTreeMap<SocketAddr, Box<dyn Stream>>>,
+    /// The commands of the login. Redis remembers them for one connection, so each new one begins with them.
+    greeting: Mutex<Vec<Vec<String>>>,
     timeout: Duration,
     pub(super) source: Option<IpAddr>,
 }
@@ -69,9 +80,21 @@ impl Transport {
             http: HttpTransport::new(timeout, source)?,
             grpc: Mutex::default(),
             redis: Mutex::default(),
+            greeting: Mutex::default(),
             timeout,
             source,
         })
+    }
+
+    /// Forgets the login, and the connections that have it.
+    pub(super) fn log_out(&self) {
+        lock(&self.greeting).clear();
+        lock(&self.redis).clear();
+    }
+
+    /// Adds a command of Redis to the login, once a node has accepted it.
+    pub(super) fn greet_with(&self, words: Vec<String>) {
+        lock(&self.greeting).push(words);
     }
 
     pub(super) async fn send(&self, outgoing: Outgoing<'_>, time: Duration) -> Result<HttpResponse, OpError> {
@@ -108,7 +131,7 @@ impl Transport {
     async fn by_grpc(
         &self,
         method: &MethodDescriptor,
-        outgoing: Outgoing<'_>,
+        mut outgoing: Outgoing<'_>,
         deadline: Instant,
     ) -> Result<HttpResponse, OpError> {
         let request = proto_messages::request(method, outgoing.request.body.as_deref());
@@ -127,6 +150,11 @@ impl Transport {
                 opened.map_err(|error| OpError::Definite(not_sent(error)))?
             }
         };
+        // It is rounded up, so that the server gives up after the client. The protocol allows eight digits.
+        let left = (deadline.saturating_duration_since(Instant::now()).as_millis() + 1).min(99_999_999);
+        if let Ok(left) = format!("{left}m").parse() {
+            outgoing.headers.entry("grpc-timeout").or_insert(left);
+        }
         let call = connection.call(&proto_messages::full_name(method), outgoing.headers)?;
         let answer = match in_time(deadline, call.only_response(&request)).await? {
             Ok(bytes) => HttpResponse::of(
@@ -149,22 +177,21 @@ impl Transport {
         kept.take_if(|it| it.read_u8().now_or_never().is_some());
         let mut stream = match kept {
             Some(open) => open,
-            None => self.connect(outgoing, deadline).await?,
+            None => {
+                let mut stream = self.connect(outgoing, deadline).await?;
+                let greeting = lock(&self.greeting).clone();
+                for words in greeting {
+                    let answer = ask_redis(&mut stream, &words, deadline)
+                        .await
+                        .map_err(String::from);
+                    (answer.and_then(|it| it.content()))
+                        .map_err(|why| not_sent(format!("the login: {why}")))
+                        .map_err(OpError::Definite)?;
+                }
+                stream
+            }
         };
-        let whole = |received: &[u8], _| match resp::parse(received) {
-            Ok((Reply::Error(text), [])) => Some(Ok(HttpResponse::of(ERROR, text))),
-            Ok((reply, [])) => Some(Ok(HttpResponse::of(SUCCESS, as_json(reply).to_string()))),
-            Err(ParseError::Incomplete) => None,
-            _ => Some(Err(OpError::unclear(format!(
-                "`{}` is not one reply in the Redis protocol",
-                shown(received)
-            )))),
-        };
-        let answer = in_time(
-            deadline,
-            exchange(&mut stream, &resp::command(&outgoing.request.words), whole),
-        )
-        .await??;
+        let answer = ask_redis(&mut stream, &outgoing.request.words, deadline).await?;
         lock(&self.redis).insert(outgoing.to, stream);
         Ok(answer)
     }
@@ -185,14 +212,35 @@ impl Transport {
                 0 => (is_closed && !received.is_empty()).then_some(received.len()),
                 length => Some(received.windows(length).position(|it| it == text.as_bytes())? + length),
             };
-            Some(Ok(HttpResponse::of(
-                LINE,
-                received[..ends.iter().filter_map(end).min()?].trim_ascii(),
-            )))
+            let line = &received[..ends.iter().filter_map(end).min()?];
+            Some(Ok(HttpResponse {
+                is_framed: line.ends_with(b"\n")
+                    || ends
+                        .iter()
+                        .any(|it| !it.is_empty() && line.ends_with(it.as_bytes())),
+                ..HttpResponse::of(LINE, line.trim_ascii())
+            }))
         };
         let mut stream = self.connect(outgoing, deadline).await?;
         in_time(deadline, exchange(&mut stream, line.as_bytes(), whole)).await?
     }
+}
+
+async fn ask_redis(
+    stream: &mut Box<dyn Stream>,
+    words: &[String],
+    deadline: Instant,
+) -> Result<HttpResponse, OpError> {
+    let whole = |received: &[u8], _| match resp::parse(received) {
+        Ok((Reply::Error(text), [])) => Some(Ok(HttpResponse::of(ERROR, text))),
+        Ok((reply, [])) => Some(Ok(HttpResponse::of(SUCCESS, as_json(reply).to_string()))),
+        Err(ParseError::Incomplete) => None,
+        _ => Some(Err(OpError::unclear(format!(
+            "`{}` is not one reply in the Redis protocol",
+            shown(received)
+        )))),
+    };
+    in_time(deadline, exchange(stream, &resp::command(words), whole)).await?
 }
 
 async fn in_time<T>(deadline: Instant, work: impl Future<Output = T>) -> Result<T, OpError> {

@@ -4,8 +4,7 @@ mod known;
 
 use self::known::ALL;
 use super::time::Unit;
-use crate::Outcome;
-use crate::history::{Mark, PassedOver};
+use crate::{Outcome, Value};
 
 pub(super) use self::known::{COLUMNS, Column, all};
 
@@ -18,7 +17,7 @@ pub(super) fn plain(name: &str) -> String {
 }
 
 /// A name as `--columns` takes it, without what a shell or that option would take for its own.
-pub fn pasteable(name: &str) -> String {
+pub(super) fn pasteable(name: &str) -> String {
     name.replace(|it: char| !it.is_alphanumeric() && !matches!(it, '.' | '-'), "_")
 }
 
@@ -32,14 +31,41 @@ pub(super) fn unnamed(place: usize) -> String {
 pub struct Columns {
     named: Vec<(Column, String, Option<Unit>)>,
     /// Those that mean nothing, whatever they are called: `ignore=revision`.
-    ignored: Vec<String>,
-    marks: Vec<Mark>,
+    pub(super) ignored: Vec<String>,
+    pub(super) marks: Vec<Mark>,
 }
 
-/// Whether a mark is of this column. `Unknown` also names `Output.Unknown`.
-pub(super) fn is_mark_of(mark: &Mark, name: &str) -> bool {
-    let last = name.rsplit('.').next().unwrap_or(name);
-    [plain(name), plain(last)].contains(&plain(&mark.name))
+/// A value that says how an operation ended: `--columns fail=committed:false`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Mark {
+    pub(super) name: String,
+    pub(super) value: String,
+    pub(super) outcome: Outcome,
+}
+
+impl Mark {
+    /// Whether it is of this column, or of a member inside it. `Unknown` also names `Output.Unknown`.
+    pub(super) fn is_of(&self, name: &str) -> bool {
+        self.path_below(name).is_some()
+    }
+
+    fn path_below(&self, name: &str) -> Option<&str> {
+        let last = name.rsplit('.').next().unwrap_or(name);
+        match [plain(name), plain(last)].contains(&plain(&self.name)) {
+            true => Some(""),
+            false => self.name.strip_prefix(name)?.strip_prefix('.'),
+        }
+    }
+
+    /// Whether this value of that column has it.
+    pub(super) fn is_in(&self, name: &str, value: &Value) -> bool {
+        let steps = self.path_below(name).unwrap_or_default().split_terminator('.');
+        let found = steps.into_iter().try_fold(value, |value, step| value.get(step));
+        found.is_some_and(|it| {
+            it.to_string()
+                .eq_ignore_ascii_case(self.value.trim_start_matches(':'))
+        })
+    }
 }
 
 impl Columns {
@@ -57,27 +83,15 @@ impl Columns {
         }
     }
 
-    pub(super) fn ignoring(ignored: &[String]) -> Columns {
-        Columns {
-            ignored: ignored.to_vec(),
-            ..Columns::default()
-        }
-    }
-
-    /// Leaves what it says of unread columns with the history, where models find it too.
-    pub(super) fn tell(&self, passed_over: &mut PassedOver) {
-        passed_over.ignored.clone_from(&self.ignored);
-        passed_over.marks.clone_from(&self.marks);
-    }
-
-    /// Whether to ignore `outer` is to ignore `name` too.
-    pub(super) fn is_within(name: &str, outer: &str) -> bool {
-        Columns::ignoring(&[plain(outer)]).ignores(name)
-    }
-
     /// Whether the user said which column this is.
     pub(super) fn names(&self, column: Column) -> bool {
         self.named.iter().any(|(named, ..)| *named == column)
+    }
+
+    /// What the user has named, and is not among these names.
+    pub(super) fn missing_from(&self, names: &[Name]) -> Vec<&str> {
+        let named = self.named.iter().map(|it| it.1.as_str());
+        named.filter(|it| place_of(names, it).is_none()).collect()
     }
 
     /// Whether any column is mapped.
@@ -94,12 +108,16 @@ impl Columns {
         found.map(|(column, ..)| column.entry().name)
     }
 
-    /// Whether this column is to be ignored. `Version` also matches `Input.Version`, and `debug` all that is in it.
     pub(super) fn ignores(&self, name: &str) -> bool {
-        let outer = name.match_indices('.').map(|(at, _)| &name[..at]);
-        let mut names = name.split('.').chain(outer).chain([name]);
-        !self.ignored.is_empty() && names.any(|name| self.ignored.contains(&plain(name)))
+        is_among(&self.ignored, name)
     }
+}
+
+/// Whether a column is one of the ignored. `Version` also matches `Input.Version`, and `debug` all that is in it.
+pub(super) fn is_among(ignored: &[String], name: &str) -> bool {
+    let outer = name.match_indices('.').map(|(at, _)| &name[..at]);
+    let mut names = name.split('.').chain(outer).chain([name]);
+    !ignored.is_empty() && names.any(|name| ignored.contains(&plain(name)))
 }
 
 impl std::str::FromStr for Columns {
@@ -223,11 +241,22 @@ impl std::fmt::Display for Name {
     }
 }
 
+/// The place of the column that the user calls so.
+fn place_of(names: &[Name], theirs: &str) -> Option<usize> {
+    let theirs = plain(theirs);
+    let exact = names.iter().position(|name| plain(&name.to_string()) == theirs);
+    exact.or_else(|| names.iter().position(|name| plain(&name.name) == theirs))
+}
+
 /// Which of the names stands for which column.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Assignment {
     /// For each [`Column`], the place of its name and the unit that it implies.
     pub(super) places: [Option<(usize, Option<Unit>)>; COLUMNS],
+    /// The places of the columns that make up the key, if the user has named several.
+    pub(super) key_parts: Vec<usize>,
+    /// The user said which column has the condition of a write.
+    pub(super) has_conditional_writes: bool,
     /// The user said which is the outcome.
     pub(super) is_status_explicit: bool,
     /// What the user said of the words in that column.
@@ -245,16 +274,17 @@ impl Assignment {
             .map(|name| configured.ignores(&name.to_string()))
             .collect();
         for (column, theirs, unit) in &configured.named {
-            let theirs = plain(theirs);
-            let exact = names.iter().position(|name| plain(&name.to_string()) == theirs);
-            let place = exact.or_else(|| names.iter().position(|name| plain(&name.name) == theirs));
-            if let Some(place) = place {
+            if let Some(place) = place_of(names, theirs) {
                 assignment.places[*column as usize] = Some((place, *unit));
                 taken[place] = true;
+                assignment
+                    .key_parts
+                    .extend((*column == Column::Key).then_some(place));
             }
         }
         let is_configured = |column| configured.names(column);
         assignment.is_status_explicit = is_configured(Column::Status);
+        assignment.has_conditional_writes = is_configured(Column::Expected);
         let mut best = [usize::MAX; COLUMNS];
         for (place, name) in names.iter().enumerate().filter(|&(place, _)| !taken[place]) {
             if let Some((column, rank, unit)) = name.meaning()
@@ -279,7 +309,7 @@ impl Assignment {
         }
         if let Some((place, _)) = assignment.places[Column::Status as usize] {
             let name = names[place].to_string();
-            let marks = configured.marks.iter().filter(|it| is_mark_of(it, &name));
+            let marks = configured.marks.iter().filter(|it| it.is_of(&name));
             assignment.status_marks = marks.cloned().collect();
             assignment.is_status_explicit |= !assignment.status_marks.is_empty();
         }
@@ -301,10 +331,10 @@ impl Assignment {
         }
     }
 
-    /// What the user named and is not there.
-    pub(super) fn missing<'a>(&self, configured: &'a Columns) -> Vec<&'a str> {
-        let missing = configured.named.iter().filter(|(column, ..)| !self.has(*column));
-        missing.map(|(_, theirs, _)| theirs.as_str()).collect()
+    /// What the column at this place is taken for.
+    pub(super) fn column_at(&self, place: usize) -> Option<Column> {
+        let is_there = |it: &Column| self.places[*it as usize].is_some_and(|it| it.0 == place);
+        (self.key_parts.contains(&place).then_some(Column::Key)).or_else(|| all().find(is_there))
     }
 
     pub(super) fn has(&self, column: Column) -> bool {

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use rustc_hash::FxHashMap;
 
 use super::canonical_functions::canonical;
-use super::columns::{Column, Name, plain};
+use super::columns::{Column, Name, pasteable, plain};
 use super::missing_lines::{self, MissingLines};
 use super::outcome_words;
-use super::unread::{Place, Unread};
+use super::unread::{self, Unread};
 use super::{Columns, Functions, Options, ReadError, kafka_fields};
 use crate::history::final_marks::is_final_read;
 use crate::history::{Record, Storable};
@@ -126,7 +126,7 @@ impl Builder {
             lone_infos: BTreeMap::new(),
             remarks: 0,
             columns: options.columns.clone(),
-            unread: Unread::default(),
+            unread: Unread::new(&options.columns),
             missing: MissingLines::default(),
             is_final: false,
         }
@@ -135,13 +135,8 @@ impl Builder {
     /// The history of all events so far.
     ///
     /// # Errors
-    /// If an ignored field may carry meaning.
-    pub(super) fn finish(self) -> Result<History, ReadError> {
-        self.finish_with(|_| true)
-    }
-
-    /// The same in a format in which `--columns` can name only some columns.
-    pub(super) fn finish_with(mut self, can_name: fn(Column) -> bool) -> Result<History, ReadError> {
+    /// If no record is an operation, or the user has named a member that is not there.
+    pub(super) fn finish(mut self) -> Result<History, ReadError> {
         if self.remarks > 0 && self.history.is_empty() {
             let message = "no record is an operation: expected `process`, `type` and `f`, or --columns with their names";
             return Err(ReadError::at(1, message));
@@ -154,17 +149,23 @@ impl Builder {
                 .take_keys_out_of_values()
                 .expect("memory ends long before the numbers of values do");
         }
-        self.columns.tell(&mut self.history.passed_over);
         self.history.doubts.extend(self.missing.doubts());
-        super::unread::judge_observed(&mut self.history);
-        self.unread.keep_first(self.history.len());
-        self.unread
-            .judge_columns(
-                &mut self.history,
-                "put what it says into `type`, `error` or `value`",
-                can_name,
-            )
-            .map_err(|(_, message)| ReadError::at(1, message))?;
+        let open = self.unread.finish(&mut self.history, |op| op, None);
+        let open = open.map_err(|message| ReadError::at(1, message))?;
+        self.history.not_read = open.into_iter().map(|it| it.0).collect();
+        // Then null would be read where null was written, whatever the system did.
+        let History { not_read, .. } = &self.history;
+        let takes_value = |f: &&str| object::signature(canonical(f)).takes_item;
+        if let Some(name) = not_read.first()
+            && self.history.functions().iter().any(takes_value)
+            && (self.history.rows()).all(|it| it.input().is_null() && it.output().is_null())
+        {
+            let remedy = format!(
+                "no event has a `value`, so say where it is, such as --columns value={}",
+                pasteable(name)
+            );
+            return Err(ReadError::at(1, unread::refusal(not_read, &remedy)));
+        }
         Ok(self.history)
     }
 
@@ -219,11 +220,11 @@ impl Builder {
             (_, Some(open)) => open.id(),
             (_, None) => return,
         };
-        let is_failed = matches!(record.kind, EventType::Fail | EventType::Info);
         for (name, value) in members.iter().filter(|(name, _)| !kafka_fields::is_one(name)) {
             match value {
                 Value::Bool(flag) if self.is_final_mark(name) => self.is_final = *flag,
-                _ => self.unread.add(op, name, Place::Beside, value, is_failed),
+                Value::Null => {}
+                _ => self.unread.add((op, 1), name, || value.clone()),
             }
         }
     }

@@ -104,7 +104,7 @@ mod tests {
         );
         check(
             "[\n  {\"process\":0,\"type\":\"ok\",\"f\":\"read\"}]",
-            "line 2, column 3: process 0 completes `read`, which it had not invoked",
+            "line 2, column 3: process 0 completes `read`, which it had not invoked; if the history is an excerpt, add that call at its beginning",
         );
         check(
             "[{\"process\":0",

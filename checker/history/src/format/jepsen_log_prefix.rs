@@ -8,7 +8,7 @@
 //! Source of the last: `jepsen/src/jepsen/store.clj` of <https://github.com/jepsen-io/jepsen>. A message may have many
 //! lines, such as the map of a test or a stack trace.
 
-use super::date;
+use super::time;
 
 /// What logs operations.
 const LOGGER: &[u8] = b"jepsen.util";
@@ -72,7 +72,7 @@ fn time(line: &[u8]) -> Option<u64> {
         .split(['{', ']', '\t'])
         .next()
         .filter(|_| is_first)?;
-    u64::try_from(date::parse(date.trim())?.nanoseconds).ok()
+    u64::try_from(time::date(date.trim())?.0).ok()
 }
 
 #[cfg(test)]

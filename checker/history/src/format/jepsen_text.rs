@@ -186,7 +186,7 @@ fn read(mut input: &mut dyn BufRead, options: &Options, logged: bool) -> Result<
         if torn && is_op {
             let mut history = builder.finish()?;
             if may_be_cut(&history, &line) {
-                history.doubts.push(cut_line(place.line));
+                history.notes.push(cut_line(place.line));
             }
             return Ok(history);
         }

@@ -3,14 +3,20 @@
 use std::io::{BufRead, Read};
 
 use super::byte_reader::Location;
+use super::columns::plain;
 use super::json::mistake;
 use super::json_splitter::first_members;
 use super::records::json::{Members, is_operation, may_be_operation};
 use super::{Columns, Options, ReadError, read_plain, unread, unreadable};
-use crate::{History, Value};
+use crate::History;
 
 /// Such an object is held as a whole, and may be so long.
 const BYTES_MAX: u64 = 1 << 30;
+
+/// Members that describe the test. Being the same for all operations, they can be neither a key nor an outcome.
+const DESCRIPTIONS: [&str; 10] = [
+    "clients", "config", "meta", "name", "nodes", "run", "servers", "settings", "test", "version",
+];
 
 /// Whether JSON that begins so is a list of objects.
 fn has_objects(value: &[u8]) -> bool {
@@ -79,10 +85,16 @@ pub(super) fn read(input: &mut dyn BufRead, options: &Options) -> Result<History
         None,
         options,
     )?;
-    let around = others
-        .iter()
-        .filter_map(|(name, value)| Some((name.as_str(), Value::from_json(value.get()).ok()?)));
-    unread::judge_surroundings(&mut history, &around.collect::<Vec<_>>());
+    let unknown = Vec::from_iter(
+        others
+            .iter()
+            .map(|it| &it.0)
+            .filter(|it| !history.may_pass_over(it) && !DESCRIPTIONS.contains(&&*plain(it))),
+    );
+    if !unknown.is_empty() {
+        let remedy = "give a state from before the operations with --initial";
+        return Err(ReadError::at(1, unread::refusal(&unknown, remedy)));
+    }
     let ignored = match others.is_empty() {
         true => String::new(),
         false => format!("; ignored {}", names(&others)),

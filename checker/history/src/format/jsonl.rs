@@ -5,7 +5,7 @@
 //! {"index":1,"time":2110001,"process":3,"type":"ok","f":"cas","key":"x","value":[1,2]}
 //! {"index":2,"time":2200000,"process":"nemesis","type":"fault","f":"partition","value":{"phase":"injected",...}}
 //! ```
-//! Unknown fields are judged by their data. `time`, `index` and `key` may be absent or null; indexes
+//! Unknown fields are passed over, as Jepsen does. `time`, `index` and `key` may be absent or null; indexes
 //! must increase. An operation without `f` is a transaction (`txn`) if its value is one, as in Elle:
 //! `[["append",9,1],["r",8,null]]`. Blank lines, and lines that begin with `//` or `#`, are ignored.
 
@@ -246,7 +246,7 @@ mod tests {
         );
         check(
             r#"{"process":1,"type":"ok","f":"read"}"#,
-            "line 2: process 1 completes `read`, which it had not invoked",
+            "line 2: process 1 completes `read`, which it had not invoked; if the history is an excerpt, add that call at its beginning",
         );
         check(
             r#"{"type":"ok","f":"read"}"#,

@@ -2,7 +2,7 @@
 
 use crate::counted;
 
-/// The doubt about a last line that can be read, but may lack its end.
+/// The note on a last line that can be read, but may lack its end.
 pub(super) fn cut_line(line: u64) -> String {
     format!("line {line} has no line end, and may be cut short")
 }

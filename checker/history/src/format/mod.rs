@@ -1,16 +1,15 @@
 //! Readers for all supported formats of histories.
 //!
-//! [`read`] uses the given format, or detects one of [`ALL`]. It decompresses gzip and zstd, and undoes what other
-//! programs do to text: UTF-16, other line ends, line numbers, quote marks and code fences.
+//! [`read`] uses the given format, or detects one of [`ALL`]. It decompresses gzip and zstd, and decodes UTF-16 that has a
+//! byte-order mark.
 //!
-//! All readers stream, and report the line and column of an error. Readers of events hold a few blocks of the input
+//! All readers report the line of an error. Readers of events hold a few blocks of the input
 //! besides the history, and scan them in rayon's threads. Readers of whole operations hold all of them, to sort them. An operation may be [`LINE_BYTES_MAX`]
 //! long. Decompression uses at most 128 MiB, and refuses frames that need more. More than 2^32 - 1 events are an error.
 
 mod byte_reader;
 mod canonical_functions;
 mod columns;
-mod date;
 pub mod edn;
 mod error;
 mod fast_path_scanner;
@@ -30,8 +29,6 @@ mod outcome_words;
 mod parallel_read_ahead;
 mod porcupine_kv;
 mod records;
-mod strip_line_prefixes;
-mod text_encoding;
 mod time;
 pub mod unread;
 mod zstd;
@@ -39,13 +36,13 @@ mod zstd;
 use std::io::{BufRead, BufReader, Cursor, Read};
 
 pub use columns::Columns;
-pub use columns::pasteable;
+use encoding_rs_io::DecodeReaderBytesBuilder;
 pub use error::ReadError;
 use flate2::bufread::MultiGzDecoder;
 pub use function_renames::Functions;
 pub use key_not_found::is_empty_collection;
 pub use key_not_found::is_no_such_key;
-pub use outcome_words::is_mismatch;
+pub use outcome_words::{is_mismatch, is_other_value, named as outcome_named};
 
 use crate::History;
 pub use crate::value::DEPTH_MAX;
@@ -60,8 +57,8 @@ const SNIFFED_BYTES: usize = 8 << 10;
 const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 const GZIP_MAGIC: [u8; 2] = [0x1f, 0x8b];
 
-/// How much of what is decompressed is held, in bytes.
-const DECOMPRESSED_BYTES: usize = 128 << 10;
+/// How much of what is decompressed or decoded is held, in bytes.
+const BUFFER_BYTES: usize = 128 << 10;
 
 /// Unsupported formats by their first bytes, with advice.
 const FOREIGN: &[(&[u8], &str)] = &[
@@ -156,7 +153,7 @@ pub fn decompressed<'a>(input: impl BufRead + 'a) -> std::io::Result<Box<dyn Buf
     } else {
         return Ok(Box::new(input));
     };
-    Ok(Box::new(BufReader::with_capacity(DECOMPRESSED_BYTES, decoder)))
+    Ok(Box::new(BufReader::with_capacity(BUFFER_BYTES, decoder)))
 }
 
 fn read_plain(
@@ -164,20 +161,25 @@ fn read_plain(
     format: Option<&Format>,
     options: &Options,
 ) -> Result<History, ReadError> {
-    let mut text = text_of(input, format)?;
+    let mut text = text_of(input)?;
     if json_wrapper::sniff(&text.first_bytes, options) {
         return json_wrapper::read(&mut text.input, options);
     }
     let format = format
         .or_else(|| text.detected(options))
-        .ok_or_else(|| text.unknown())?;
-    let mut history = (format.read)(&mut text.input, options)?;
-    history.order_joined_logs();
-    if let Some(number) = text.skipped_line.get() {
-        history.doubts.push(format!(
-            "the line numbers skip {number}, so events may be missing"
+        .ok_or_else(|| text.with_cause(text.unknown()))?;
+    // The other readers would take the whole file for its first line.
+    if format.name != records::csv::FORMAT.name
+        && text.first_bytes.contains(&b'\r')
+        && !text.first_bytes.contains(&b'\n')
+    {
+        return Err(ReadError::at(
+            1,
+            "its lines end in carriage returns: save them with line feeds",
         ));
     }
+    let mut history = (format.read)(&mut text.input, options).map_err(|it| text.with_cause(it))?;
+    history.order_joined_logs();
     Ok(history)
 }
 
@@ -207,7 +209,7 @@ impl<'o> Together<'o> {
     }
 
     fn read(&mut self, input: impl BufRead) -> Result<(), ReadError> {
-        let mut text = text_of(decompressed(input).map_err(unreadable)?, None)?;
+        let mut text = text_of(decompressed(input).map_err(unreadable)?)?;
         match text.detected(self.options).map(|format| format.name) {
             _ if text.first_bytes.trim_ascii().is_empty() => {
                 self.records.etcd.has_empty_file = true;
@@ -242,23 +244,13 @@ fn unreadable(error: std::io::Error) -> ReadError {
     ReadError::at(1, format!("can't be read: {error}"))
 }
 
-/// A text that some reader can read: UTF-8 without what does not belong to it.
+/// A text in UTF-8.
 struct Text<'a> {
     first_bytes: Vec<u8>,
     input: Box<dyn BufRead + 'a>,
-    skipped_line: strip_line_prefixes::SkippedLine,
 }
 
-impl<'a> Text<'a> {
-    fn new(input: impl BufRead + 'a) -> Result<Text<'a>, ReadError> {
-        let (first_bytes, input) = peek(input, SNIFFED_BYTES).map_err(unreadable)?;
-        Ok(Text {
-            first_bytes,
-            input: Box::new(input),
-            skipped_line: Default::default(),
-        })
-    }
-
+impl Text<'_> {
     fn detected(&self, options: &Options) -> Option<&'static Format> {
         let detected = detect(&self.first_bytes);
         let is_edn =
@@ -279,63 +271,50 @@ impl<'a> Text<'a> {
         detected
     }
 
+    /// Adds to an error what the file has got from another program, since an editor may not show it.
+    fn with_cause(&self, mut error: ReadError) -> ReadError {
+        let text = String::from_utf8_lossy(&self.first_bytes);
+        error.message += match () {
+            () if text.starts_with("```") => "; the file is in a code fence, so take that out",
+            () if text.contains('\u{a0}') => {
+                "; the file has hard spaces, as from a web page, so replace them"
+            }
+            () => "",
+        };
+        error
+    }
+
     fn unknown(&self) -> ReadError {
         let names: Vec<_> = ALL.iter().map(|format| format.name).collect();
         ReadError::at(
             1,
             format!(
-                "does not look like a history in any known format; there are: {}",
+                "does not look like a history in any known format; if it was pasted, take out line numbers and `>`. The formats \
+                 are: {}",
                 names.join(", ")
             ),
         )
     }
 }
 
-/// The text of a file, whatever system or program it went through.
-fn text_of<'a>(input: impl BufRead + 'a, format: Option<&Format>) -> Result<Text<'a>, ReadError> {
-    let (first_bytes, input) = peek(input, SNIFFED_BYTES).map_err(unreadable)?;
+/// The text of a file.
+fn text_of<'a>(input: impl BufRead + 'a) -> Result<Text<'a>, ReadError> {
+    let mut decoder = DecodeReaderBytesBuilder::new();
+    let decoded = decoder.utf8_passthru(true).strip_bom(true).build(input);
+    let decoded = BufReader::with_capacity(BUFFER_BYTES, decoded);
+    let (first_bytes, input) = peek(decoded, SNIFFED_BYTES).map_err(unreadable)?;
     if let Some((_, why)) = FOREIGN.iter().find(|(begin, _)| first_bytes.starts_with(begin)) {
         return Err(ReadError::at(1, *why));
+    } else if first_bytes.iter().take(2).any(|&it| it == 0) {
+        return Err(ReadError::at(
+            1,
+            "is not UTF-8, nor UTF-16 with a byte-order mark: save it as UTF-8",
+        ));
     }
-    let mut text = Text::new(text_encoding::utf8(&first_bytes, input).map_err(unreadable)?)?;
-    if text_encoding::has_lone_returns(&text.first_bytes) {
-        text = Text::new(text_encoding::with_newlines(text.input))?;
-    }
-    // A table needs no quotes around a value, so there a hard space may be a part of one.
-    let is_table = |text: &[u8]| {
-        format
-            .or_else(|| detect(text))
-            .is_some_and(|it| it.name == records::csv::FORMAT.name)
-    };
-    if text_encoding::has_hard_spaces(&text.first_bytes) && !is_table(&text.first_bytes) {
-        text = Text::new(text_encoding::with_plain_spaces(text.input))?;
-    }
-    let is_known = |text: &[u8]| match format {
-        Some(format) => (format.sniff)(text),
-        None => detect(text).is_some(),
-    };
-    // A code fence is never part of a history, though a table may have lines above it.
-    let may_be = |prefix: &strip_line_prefixes::Prefix| {
-        *prefix == strip_line_prefixes::Prefix::Fences || !is_known(&text.first_bytes)
-    };
-    let prefix = strip_line_prefixes::find(&text.first_bytes)
-        .into_iter()
-        .filter(may_be)
-        .find(|prefix| {
-            let bare = std::io::read_to_string(prefix.blanked(
-                strip_line_prefixes::whole_lines(&text.first_bytes),
-                Default::default(),
-            ));
-            bare.is_ok_and(|bare| is_known(bare.as_bytes()))
-        });
-    if let Some(prefix) = prefix {
-        let blanked = Text::new(prefix.blanked(text.input, text.skipped_line.clone()))?;
-        text = Text {
-            skipped_line: text.skipped_line,
-            ..blanked
-        };
-    }
-    Ok(text)
+    Ok(Text {
+        first_bytes,
+        input: Box::new(input),
+    })
 }
 
 /// The first bytes of `input`, at most this many, and an input that still begins with them.

@@ -9,7 +9,7 @@ use super::key_not_found::words;
 use crate::Outcome;
 
 /// The outcome that a word stands for; `None` if it is not known.
-pub(super) fn named(word: &str) -> Option<Outcome> {
+pub fn named(word: &str) -> Option<Outcome> {
     let word = plain(word);
     match word.as_str() {
         "ok" | "okay" | "success" | "succeeded" | "successful" | "true" | "yes" | "done" | "committed"
@@ -58,6 +58,11 @@ pub fn is_mismatch(error: &str) -> bool {
         "conditionalcheckfailed",
     ];
     phrases.iter().any(|phrase| error.contains(phrase))
+}
+
+/// Whether this error says that a compare-and-set has met another value. A version may differ although the value does not.
+pub fn is_other_value(error: &str) -> bool {
+    ["mismatch", "casmismatch", "valuemismatch"].contains(&words(error).concat().as_str())
 }
 
 /// Whether this word means a refusal in some programs, and any error in others.

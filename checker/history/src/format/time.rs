@@ -1,6 +1,7 @@
 //! Parses times: a number with some unit, or an ISO date.
 
-use super::date;
+use jiff::civil::DateTime;
+use jiff::fmt::temporal::Pieces;
 
 /// The resolution of a time, in parts per unit: seconds may have nine decimals.
 pub(super) const PARTS: i128 = 1_000_000_000;
@@ -103,15 +104,25 @@ pub(super) fn parse(text: &str) -> Result<Time, String> {
     if let Some(number) = decimal(text)? {
         return Ok(Time::Number(number));
     }
-    if let Some(date) = date::parse(text) {
-        return Ok(Time::Date {
-            time: date.nanoseconds * PARTS,
-            has_zone: date.has_zone,
-        });
-    }
-    Err(format!(
-        "`{text}` is not a time: expected a number without separators, or a date such as 2024-05-31T09:30:00.125Z"
-    ))
+    let date = date(text).map(|(time, has_zone)| Time::Date {
+        time: time * PARTS,
+        has_zone,
+    });
+    date.ok_or_else(|| {
+        format!("`{text}` is not a time: expected a number without separators, or a date such as 2024-05-31T09:30:00.125Z")
+    })
+}
+
+/// The nanoseconds since 1970 of a date and time of ISO 8601, and whether it has a zone. Other forms are ambiguous about the month.
+pub(super) fn date(text: &str) -> Option<(i128, bool)> {
+    // Git and Ruby put a blank before the offset.
+    let text = text.replace(" +", "+").replace(" -", "-");
+    let pieces = Pieces::parse(&text).ok()?;
+    let local = DateTime::from_parts(pieces.date(), pieces.time()?);
+    let since_1970 = local.duration_since(DateTime::constant(1970, 1, 1, 0, 0, 0, 0));
+    let offset = pieces.to_numeric_offset();
+    let ahead = i128::from(offset.map_or(0, |it| it.seconds())) * 1_000_000_000;
+    Some((since_1970.as_nanos() - ahead, offset.is_some()))
 }
 
 /// Parts of a unit as whole nanoseconds, its unit being a nanosecond.

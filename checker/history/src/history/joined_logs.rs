@@ -92,7 +92,6 @@ impl History {
             .filter(|it| self.finals.contains(&it.1))
             .map(|it| it.0)
             .collect();
-        self.passed_over = self.passed_over.split(&origins);
         let new_ids = FxHashMap::from_iter(moves().map(|(new, old)| (old, new)));
         for client in self.clients.values_mut() {
             client.open = *new_ids.get(&client.open).unwrap_or(&client.open);

@@ -81,13 +81,6 @@ impl<'a> Row<'a> {
         self.history.outcome[self.id]
     }
 
-    pub(crate) fn has_observed(self) -> bool {
-        self.history
-            .values
-            .get_if_present(self.history.observed[self.id])
-            .is_some()
-    }
-
     /// See [`Operation::invoked`].
     #[inline]
     pub fn invoked(self) -> Moment {

@@ -16,7 +16,9 @@ pub enum PairingError {
         open: String,
     },
     /// A completion with nothing to complete.
-    #[error("process {process} completes `{f}`, which it had not invoked")]
+    #[error(
+        "process {process} completes `{f}`, which it had not invoked; if the history is an excerpt, add that call at its beginning"
+    )]
     NotInvoked {
         /// The process.
         process: u64,

@@ -106,6 +106,13 @@ impl History {
         Ok(())
     }
 
+    /// Takes back the success of an operation, if it has ended, and with it its result. A failure stays one.
+    pub(crate) fn deny(&mut self, id: OpId, outcome: Outcome) {
+        if self.completed.get(id).is_some_and(|&it| it > 0) && self.outcome[id] != Outcome::Fail {
+            (self.outcome[id], self.output[id]) = (outcome, self.input[id]);
+        }
+    }
+
     /// Changes the key and the argument of an operation.
     ///
     /// # Errors
@@ -211,7 +218,8 @@ impl History {
         history.doubts.clone_from(&self.doubts);
         history.process_names.clone_from(&self.process_names);
         history.dialect = self.dialect;
-        history.passed_over = self.passed_over.split(&origins);
+        history.not_read.clone_from(&self.not_read);
+        history.ignored.clone_from(&self.ignored);
         history.finals.extend(
             (0..)
                 .zip(&origins)

@@ -31,7 +31,7 @@ fn analyse(history: &History) -> Result<LogAnalysis<'_>, InputError> {
     let index = Index::new(history, &Interruption::never())?;
     let (found, messages) = find(&index, &Interruption::never())?;
     let found = words::told(&index, &found);
-    let is_allowed = |kind: Kind| kind.is_allowed(index.has_subscribers);
+    let is_allowed = |kind: Kind| kind.is_allowed(&index);
     let errors = found.groups().iter().map(|group| Errors {
         name: group.kind.name(),
         count: group.count,
@@ -140,7 +140,7 @@ fn each_anomaly_has_its_name() {
         ),
         (
             "1 ok send [['send','y',[1,7]]]\n1 ok send [['send','y',[0,8]]]\n2 ok poll [['poll',{'y':[[0,8],[1,7]]}]]".into(),
-            "invalid nonmonotonic-send (G0-process)",
+            "invalid nonmonotonic-send G0-process",
         ),
         (
             "1 ok txn [['send','y',[0,7]],['send','y',[2,8]]]\n2 ok send [['send','y',[1,9]]]

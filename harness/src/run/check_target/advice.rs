@@ -25,20 +25,32 @@ pub(super) fn of(tried: &[Attempt]) -> Option<String> {
              page, name a text that shows success, as in done = \"Thanks\""
         }
         _ if error.starts_with(Completion::UNLISTED) => {
-            let none = if f == "read" {
-                ", under `null` if the key has no value"
-            } else {
-                ""
+            let listed = entry_for(error);
+            let none = match f {
+                "read" => format!(", null = {listed} if the key has no value"),
+                _ => String::new(),
             };
             return Some(format!(
-                "`{f}` at {} got {error}. List it by a text or as in \"if:/field\": under the call's `done` if it means success{none}, or \
-                 under [client] fail if the node has certainly done nothing. A field that only says that all is well belongs under `ok`",
+                "`{f}` at {} got {error}. Add one of these lines: to the call, done = {listed} if it means success{none}; or to [client], \
+                 fail = {listed} if the node has certainly done nothing",
                 first.node
             ));
         }
         _ => return Some(format!("`{f}` at {}: {error}", first.node)),
     };
     Some(advice.into())
+}
+
+/// What lists the reply that this error shows, as TOML.
+fn entry_for(error: &str) -> toml::Value {
+    let rest = &error[Completion::UNLISTED.len()..];
+    let member = rest
+        .strip_prefix(", because of `")
+        .and_then(|it| it.split_once('`'));
+    match member {
+        Some((member, _)) => format!("if:/{member}").into(),
+        None => rest.trim_start_matches([':', ' ']).trim_matches('"').into(),
+    }
 }
 
 fn of_status(attempt: &Attempt, status: u16) -> String {

@@ -192,7 +192,7 @@ impl Operations {
         node: Option<&str>,
         completion: Completion,
     ) -> io::Result<()> {
-        let kind = EventType::from(completion.outcome);
+        let (kind, reply) = (EventType::from(completion.outcome), completion.reply);
         let completion = OpEvent {
             key: op.key,
             observed: completion.observed,
@@ -210,7 +210,8 @@ impl Operations {
                 inner.record(&self.recorder, event)?;
             }
         }
-        inner.record(&self.recorder, completion)
+        let index = inner.record(&self.recorder, completion)?;
+        reply.map_or(Ok(()), |it| self.recorder.reply(index, &it))
     }
 
     fn home(&self, name: &str) -> Option<usize> {
@@ -288,15 +289,17 @@ impl Operations {
 }
 
 impl Inner {
-    fn record(&mut self, recorder: &Recorder, event: OpEvent) -> io::Result<()> {
+    /// Returns the event's index.
+    fn record(&mut self, recorder: &Recorder, event: OpEvent) -> io::Result<u64> {
         let event = recorder.operation(event)?;
+        let index = event.index;
         self.generator.update(&event);
         if let Some(failed_reads) = &mut self.failed_reads {
             failed_reads.note(&event);
         }
         if let Some(tap) = &mut self.tap {
-            tap.send(event.index, event);
+            tap.send(index, event);
         }
-        Ok(())
+        Ok(index)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 use std::time::Duration;
 
@@ -26,6 +26,7 @@ use crate::run::progress::Counts;
 /// at most part of the last line is lost.
 pub(crate) struct Recorder {
     start: Instant,
+    directory: PathBuf,
     inner: Mutex<Inner>,
 }
 
@@ -34,6 +35,7 @@ struct Inner {
     faults: File,
     nodes: File,
     trace: Option<File>,
+    replies: Option<File>,
     line: Vec<u8>,
     index: u64,
     counts: Counts,
@@ -49,6 +51,7 @@ impl Recorder {
             faults: RunFile::Faults.create(directory)?,
             nodes: RunFile::Nodes.create(directory)?,
             trace: None,
+            replies: None,
             line: Vec::new(),
             index: 0,
             counts: Counts::default(),
@@ -57,6 +60,7 @@ impl Recorder {
         };
         Ok(Recorder {
             start: Instant::now(),
+            directory: directory.to_owned(),
             inner: Mutex::new(inner),
         })
     }
@@ -142,6 +146,16 @@ impl Recorder {
             Event::Op(event) => Ok(event),
             _ => unreachable!("it is an operation's"),
         }
+    }
+
+    /// Records the reply with which the event of this index has come.
+    pub(crate) fn reply(&self, index: u64, reply: &str) -> io::Result<()> {
+        let line = serde_json::to_string(&(index, reply))? + "\n";
+        match &mut lock(&self.inner).replies {
+            Some(file) => file,
+            none => none.insert(RunFile::Replies.create(&self.directory)?),
+        }
+        .write_all(line.as_bytes())
     }
 
     /// Records a phase of a fault. The nemesis has to heal the fault even if this fails, so the error is kept for

@@ -188,7 +188,9 @@ impl<'a> HuntSummary<'a> {
                 false if 2 * session.unjudged_ms > session.load_ms => {
                     Some("what followed them left most of the work unjudged")
                 }
-                false if self.lacks_failover() => Some("the leader was never replaced, so no failover was tested"),
+                false if self.lacks_failover() => {
+                    Some("the leader was never replaced, so no failover was tested")
+                }
                 false => (!took_any && 2 * work.unchecked <= work.runs).then_some("no fault took effect"),
             },
             error: session.error.clone(),
@@ -198,7 +200,8 @@ impl<'a> HuntSummary<'a> {
     /// Whether the leader was killed or paused again and again, and no run has had an election.
     fn lacks_failover(&self) -> bool {
         const HITS_MIN: u64 = 5;
-        let hits = ["kill:leader", "pause:leader"].map(|it| self.corpus.faults.get(it).map_or(0, |it| it.took));
+        let hits =
+            ["kill:leader", "pause:leader"].map(|it| self.corpus.faults.get(it).map_or(0, |it| it.took));
         self.plan.without_majorities().is_none()
             && self.session.reached.elections == Some(0)
             && hits.iter().sum::<u64>().min(self.work().took) >= HITS_MIN

@@ -11,6 +11,7 @@ use crate::definition::extract_from_response;
 use crate::definition::reply::{
     LOCATION_IS, ResponseMatcher, any_confirms, any_matches, path_of, without_query,
 };
+use crate::definition::request::Protocol;
 use crate::definition::saved_values::{self, Saved};
 use crate::definition::template::{COOKIE_OF, Template};
 use crate::http::HttpResponse;
@@ -110,6 +111,7 @@ impl CallClient {
             return Ok(kept.unwrap_or(saved));
         }
         *lock(&self.session) = Session::default();
+        self.transport.log_out();
         let request = Request {
             f: "login",
             key: None,
@@ -143,6 +145,10 @@ impl CallClient {
                         false => NoLogin::Refused(failed(answer.described())),
                     },
                 );
+            }
+            if step.ask.protocol == Protocol::Redis {
+                let sent = self.filled(step, request, &saved);
+                (self.transport).greet_with(sent.map_err(|it| NoLogin::Refused(failed(it.into())))?.words);
             }
             let page = String::from_iter(
                 step.ask

@@ -4,7 +4,7 @@ use partita_history::Value;
 
 use super::{Attempt, Call};
 use crate::definition::extract_from_response;
-use crate::definition::reply::{ResponseMatcher, any_matches, describe};
+use crate::definition::reply::{ResponseMatcher, any_doubts, any_matches, describe};
 use crate::definition::saved_values::{self, Saved};
 use crate::http::HttpResponse;
 use crate::{Completion, Request};
@@ -26,7 +26,7 @@ impl Call {
         let (json, shown) = (extract_from_response::json(&answer.body), || {
             describe(answer.status, &answer.body)
         });
-        if says(&self.fail) && !says(&self.info) {
+        if says(&self.fail) && !any_doubts(&self.info, answer) {
             return Prepared::Refused(shown());
         }
         if self.value.is_some() {
@@ -54,7 +54,10 @@ impl Call {
                 }
                 Attempt::Redirect(_) | Attempt::Unreachable(_) => return Prepared::Elsewhere(shown()),
             }
-        } else if says(&self.info) || says(&self.elsewhere) || !(answer.is_success() || says(&self.done)) {
+        } else if any_doubts(&self.info, answer)
+            || says(&self.elsewhere)
+            || !(answer.is_success() || says(&self.done))
+        {
             return Prepared::Elsewhere(shown());
         } else if self.ok.as_ref().is_some_and(|ok| !ok.holds(&json)) {
             return Prepared::Refused(shown());

@@ -1,4 +1,5 @@
 use std::path::Path;
+use std::sync::LazyLock;
 
 use partita_history::{Outcome, Value};
 use proptest::prelude::*;
@@ -249,6 +250,17 @@ fn the_beginning_of_an_answer_is_no_damaged_value() {
 }
 
 #[test]
+fn a_line_that_ends_with_the_connection_is_no_damaged_value() {
+    let line = |is_framed| HttpResponse {
+        is_framed,
+        ..framed(LINE, "7?")
+    };
+    let call = call("register", "read", "done = '7'");
+    assert_eq!(classified(&call, READ, &line(true)), bytes("7?"));
+    assert_eq!(classified(&call, READ, &line(false)), Class::Unclear);
+}
+
+#[test]
 fn a_refused_compare_and_set_is_a_read() {
     let keys = "ok = \"/swapped\"\nobserved = \"/seen\"\nnull = \"\"";
     holds(
@@ -421,6 +433,34 @@ proptest! {
             // The summary counts it.
             Class::Unclear => prop_assert!(error_heuristics::is_error(&extract_from_response::json(&body))),
             other => prop_assert!(false, "{other:?}"),
+        }
+    }
+
+    /// A server that refuses does nothing, and answers with the empty value. To count that would convict it.
+    #[test]
+    fn an_unlisted_refusal_is_never_a_success(
+        path in prop::collection::vec("header|status|result|[a-z]{3,8}", 0..3),
+        refusal in prop::sample::select(&[
+            r#"{"error":"no"}"#, r#"{"code":14}"#, r#"{"not_leader":{}}"#, r#"{"wrong_leader":true}"#, r#"{"ok":false}"#,
+            r#"{"message":"Timed out"}"#,
+        ][..]),
+        status in prop::sample::select(&[200, SUCCESS][..]),
+        subject in "(LEADER|NODE|[A-Z]{4,8})[_ ]",
+    ) {
+        let body = path.iter().fold(refusal.to_owned(), |inner, name| format!(r#"{{"{name}":{inner}}}"#));
+        static CALLS: LazyLock<[Call; 2]> =
+            LazyLock::new(|| [call("register", "write", ""), call("register", "read", "value = '/v'\nnull = ['', 'NOT_FOUND']")]);
+        let [write, read] = &*CALLS;
+        let words = format!("ERR {subject}NOT_FOUND");
+        for (call, of, answer) in [
+            (write, WRITE, framed(status, &body)),
+            (read, READ, framed(status, &body)),
+            (read, READ, framed(ERROR, &words)),
+            (read, READ, framed(LINE, &words)),
+            (read, READ, framed(500, &words)),
+        ] {
+            let classified = classified(call, of, &answer);
+            prop_assert!(matches!(classified, Class::Info | Class::Unclear), "{of:?} {body} {words}: {classified:?}");
         }
     }
 

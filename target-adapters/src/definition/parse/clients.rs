@@ -11,14 +11,17 @@ use toml::Spanned;
 use super::Source;
 use super::requests::{NEEDS_DONE, example, request_keys};
 use crate::definition::call_client::{
-    self, CLIENT_NUMBER, Call, Calls, DIRECTORY, MAP_PLACEHOLDERS, SEQUENCE, SessionSpec,
+    self, CLIENT_NUMBER, Call, Calls, DIRECTORY, KEY_NUMBER, MAP_PLACEHOLDERS, SEQUENCE, SessionSpec,
 };
 use crate::definition::call_pointers::filled_matchers;
 use crate::definition::extract_from_response::{Condition, Pointer};
+use crate::definition::reply::{ERROR, any_doubts, any_matches};
 use crate::definition::request::Location;
 use crate::definition::template::{COOKIE_OF, Encoding, Template};
 use crate::definition::toml_schema;
+use crate::definition::transport::INDEFINITE_CODES;
 use crate::definition::validated::{Clients, Functions};
+use crate::http::HttpResponse;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 
@@ -258,7 +261,12 @@ impl Source<'_> {
         all: &toml_schema::Client,
         saved: &[&str],
     ) -> Result<Call, String> {
-        let mut words = [call_client::PLACEHOLDERS, &[CLIENT_NUMBER, SEQUENCE], saved].concat();
+        let mut words = [
+            call_client::PLACEHOLDERS,
+            &[CLIENT_NUMBER, SEQUENCE, KEY_NUMBER],
+            saved,
+        ]
+        .concat();
         let mut before = Vec::new();
         for step in &table.get_ref().before {
             let keys = step.get_ref();
@@ -296,6 +304,24 @@ impl Source<'_> {
             let message = "[client] retry may send this call twice, so it needs a {sequence} by which the server tells that";
             return Err(self.wrong(table.span(), message));
         }
+        let may_write = table.get_ref().grpc.is_some() && !signature.is_some_and(|it| it.is_read_only);
+        let is_listed = |code: &&str| {
+            let refusal = HttpResponse::of(ERROR, format!("{code}: "));
+            (any_matches(&call.fail, &refusal) || any_matches(&call.elsewhere, &refusal))
+                && !any_doubts(&call.info, &refusal)
+        };
+        if let Some(code) = INDEFINITE_CODES
+            .into_iter()
+            .find(is_listed)
+            .filter(|_| may_write && !all.trust_status)
+        {
+            let message = format!(
+                "`fail` lists {code}, but gRPC gives that to calls that have taken effect too. Take it out, or add the words of a certain \
+                 refusal, as in \"{code}: not the leader\". If this server and its library give it only before any effect, write \
+                 trust_status = true under [client]"
+            );
+            return Err(self.wrong(table.span(), &message));
+        }
         let Some(f) = f else { return Ok(call) };
         if table.get_ref().grpc.is_some()
             && call.value.is_none()
@@ -311,7 +337,7 @@ impl Source<'_> {
             "cas" | call_client::CREATE => Some("to"),
             _ => object::signature(f).takes_item.then_some("value"),
         };
-        if !call.says("key") {
+        if !call.says("key") && !call.says(KEY_NUMBER) {
             let message = format!("`{f}` does not say which {{key}} it is about: put it into the request");
             return Err(self.wrong(table.span(), &message));
         }

@@ -36,6 +36,7 @@ impl Source<'_> {
         defaults.max_outage = time(&table.max_outage)?;
         defaults.blocks_keys = table.max_outage_per_key == Some(false);
         defaults.spreads_keys = table.spread_keys.or(tables.has_groups().then_some(true));
+        (defaults.lease, defaults.overdraft) = (time(&table.lease)?, table.overdraft);
         defaults.nemesis_interval = time(&table.nemesis_interval)?;
         defaults.consistency = table.consistency.clone().map(|level| &*level.leak());
         defaults.value_size = table.value_size.clone().map(|size| &*size.leak());

@@ -25,7 +25,10 @@ service Store {
   rpc Watch(Request) returns (stream Reply);
 }
 message Request { string key = 1; string value = 2; bytes raw = 3; int64 client_id = 4; int64 seq = 5; }
-message Reply { string value = 1; bool found = 2; string redirect = 3; string error = 4; repeated Item items = 5; bool swapped = 6; }
+message Reply { string value = 1; bool found = 2; string redirect = 3; string error = 4; repeated Item items = 5; bool swapped = 6;
+  Header header = 7; oneof result { Nothing done = 8; Nothing moved = 9; } }
+message Nothing {}
+message Header { int64 revision = 1; int32 code = 2; string message = 3; }
 "#;
 
 fn folder() -> tempfile::TempDir {
@@ -99,6 +102,7 @@ async fn serve_grpc(stream: TcpStream, method: MethodDescriptor, node: &str, scr
             let bytes = body.data().await.unwrap().unwrap().slice(5..);
             let message =
                 serde_json::to_string(&DynamicMessage::decode(method.input(), bytes).unwrap()).unwrap();
+            assert!(head.headers["grpc-timeout"].to_str().unwrap().ends_with('m'));
             let reply = next(script, format!("{node} {} {message}", head.uri.path()));
             let Ok(json) = serde_json::from_str::<Json>(reply) else {
                 let (code, message) = reply.split_once(' ').unwrap();
@@ -245,6 +249,10 @@ async fn a_reply_of_grpc_that_says_more_than_the_definition_lists_confirms_nothi
             (redirect, "unlisted"),
             (error, "info"),
             ("14 try%20later", "unlisted"),
+            (r#"{"done": {}, "header": {"revision": 7}}"#, "ok 5"),
+            (r#"{"moved": {}}"#, "unlisted"),
+            (r#"{"header": {"message": "ask n2"}}"#, "unlisted"),
+            (r#"{"header": {"code": 14}}"#, "info"),
         ],
     )
     .await;
@@ -252,6 +260,11 @@ async fn a_reply_of_grpc_that_says_more_than_the_definition_lists_confirms_nothi
         (r#"{"value": "7", "found": true}"#, "ok 7"),
         ("{}", "ok null"),
         ("5 no%20key", "ok null"),
+        ("14 LEADER_NOT_FOUND", "unlisted"),
+        ("14 NOT_FOUND", "unlisted"),
+        ("5 leader%20not%20found", "unlisted"),
+        (r#"{"moved": {}}"#, "unlisted"),
+        (r#"{"value": "7", "header": {"code": 14}}"#, "info"),
         (redirect, "unlisted"),
         (error, "info"),
     ];
@@ -338,6 +351,16 @@ fn a_wrong_name_gets_its_file_its_line_and_the_nearest_one() {
             "client.retry = 'lost'\nclient.proto",
             "kv.toml:6: .*needs a .sequence.",
         ),
+        (
+            "client.proto",
+            "client.fail = 'DEADLINE_EXCEEDED'\nclient.proto",
+            "kv.toml:.: `fail` lists DEADLINE_EXCEEDED.*trust_status",
+        ),
+        (
+            "{sequence}",
+            "\"one\"",
+            "kv.toml:4: `seq` is a number.*key_number",
+        ),
     ] {
         let told = defined(folder.path(), &GRPC.replacen(right, wrong, 1)).expect_err(wrong);
         assert!(
@@ -345,6 +368,41 @@ fn a_wrong_name_gets_its_file_its_line_and_the_nearest_one() {
             "{wrong}: {told}"
         );
     }
+}
+
+#[tokio::test]
+async fn a_key_may_be_a_number_and_a_status_may_be_trusted() {
+    let text = GRPC.replace("{sequence}", "{key_number}");
+    let mut rig = Rig::new(
+        &format!("client.fail = 'UNAVAILABLE'\nclient.trust_status = true{text}"),
+        false,
+    )
+    .await;
+    rig.holds("write", &[("{}", "ok 5"), ("14 later", "fail")]).await;
+    assert!(rig.seen().iter().all(|it| it.contains(r#""seq":"1""#)));
+}
+
+#[tokio::test]
+async fn each_connection_to_redis_begins_with_the_login() {
+    let mut rig = Rig::new(
+        &REDIS.replace("fail =", "login = [{ redis = 'AUTH {client}' }], fail ="),
+        false,
+    )
+    .await;
+    assert_eq!(
+        rig.perform("read", &["+OK\r\n", "-MOVED 0 n2\r\n", "+OK\r\n", ":7\r\n"])
+            .await,
+        "ok 7"
+    );
+    let commands = Vec::from_iter(
+        rig.seen()
+            .iter()
+            .map(|it| (it[..2].to_owned(), it.contains(r"AUTH\r\n$8\r\nclient-0"))),
+    );
+    assert_eq!(
+        commands,
+        [("n1", true), ("n1", false), ("n2", true), ("n2", false)].map(|it| (it.0.to_owned(), it.1))
+    );
 }
 
 const REDIS: &str = "# late
@@ -401,6 +459,8 @@ async fn only_a_line_that_is_listed_or_has_a_value_counts() {
         &[
             ("OK 12\r\n", "ok 5"),
             ("NOT OK\n", "unlisted"),
+            ("OK_SOON\n", "unlisted"),
+            ("WAS_NOT_LEADER_AFTER_APPEND\n", "unlisted"),
             ("\n", "unlisted"),
             ("NOT_LEADER\n", "fail"),
         ],
@@ -412,6 +472,8 @@ async fn only_a_line_that_is_listed_or_has_a_value_counts() {
         ("VALUE 9\n", "ok 9"),
         ("ERR no key x\n", "ok null"),
         ("ERR no disk\n", "unlisted"),
+        ("ERR no key xy\n", "unlisted"),
+        ("ERR the leader has no key x\n", "unlisted"),
     ];
     rig.holds("read", &reads).await;
     let told = defined(Path::new("/"), &LINES.replace(", done = 'OK'", ""))

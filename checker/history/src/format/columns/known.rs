@@ -325,7 +325,7 @@ impl Column {
         self.entry().names.contains(&name)
     }
 
-    pub(super) fn is_time(self) -> bool {
+    pub(in crate::format) fn is_time(self) -> bool {
         matches!(
             self,
             Column::Start | Column::End | Column::Duration | Column::Time
@@ -334,7 +334,7 @@ impl Column {
 
     /// What is called so, in lower case and without separators; how well known the name is, the best being 0; and the
     /// unit that it implies.
-    pub(super) fn called(name: &str) -> Option<(Column, usize, Option<Unit>)> {
+    pub(in crate::format) fn called(name: &str) -> Option<(Column, usize, Option<Unit>)> {
         let known = |name: &str| {
             ALL.iter().find_map(|entry| {
                 let rank = entry.names.iter().position(|known| *known == name)?;

@@ -20,7 +20,6 @@ pub use write::write;
 use parser::{Form, to_text};
 
 use super::byte_reader::{ByteReader, Location};
-use super::columns::Column;
 use super::fast_path_scanner::Syntax;
 use super::history_builder::{Builder, TRANSACTION, event_type, is_nemesis, is_remark, is_transaction};
 use super::json_splitter::is_comment;
@@ -74,12 +73,7 @@ pub(super) fn read_renamed(
         Err(_) if options.cut_short && reader.source.is_at_end() => {}
         result => result?,
     }
-    builder.finish_with(|column| {
-        matches!(
-            column,
-            Column::Key | Column::Value | Column::Error | Column::Observed | Column::Final
-        )
-    })
+    builder.finish()
 }
 
 fn read_all(

@@ -259,7 +259,7 @@ fn mistakes_are_reported_by_line_and_column() {
     check(r"{:process \nul}", r"line 2, column 11: unknown character `\nul`");
     check(
         "{:process 5, :type :ok, :f :read}",
-        "line 2, column 1: process 5 completes `read`, which it had not invoked",
+        "line 2, column 1: process 5 completes `read`, which it had not invoked; if the history is an excerpt, add that call at its beginning",
     );
     check(
         "{:error {:a}, :process 0}",

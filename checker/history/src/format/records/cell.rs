@@ -2,7 +2,6 @@
 
 use super::table_value;
 use crate::Value;
-use crate::format::byte_reader::Location;
 use crate::format::json::mistake;
 use crate::format::time::refuse_rounded;
 
@@ -17,8 +16,6 @@ pub(super) struct Cell {
     pub(super) is_json: bool,
     /// In a table, the blanks of a quoted cell are part of it.
     pub(super) is_quoted: bool,
-    /// Where it begins, if that is known.
-    pub(super) place: Option<Location>,
 }
 
 impl Cell {

@@ -1,17 +1,17 @@
 //! Reads records from CSV as programs and spreadsheets save it, separated by commas, semicolons, tabs or bars.
 //!
-//! Quoting follows RFC 4180. We parse it ourselves because an unclosed quote must be an error with a position.
-//! Otherwise the rest of the file would be one value, and the short history would pass.
+//! The crate `csv` splits the cells. It takes all that follows a stray quote for one cell, and the short history would pass. So the file is
+//! held in memory, to look at the quotes of a cell with a line break.
 
-use std::collections::BTreeSet;
-use std::io::BufRead;
+use std::io::{BufRead, Read};
+
+use csv::{ByteRecord, ReaderBuilder};
 
 use super::Records;
 use super::cell::Cell;
-use crate::format::byte_reader::{ByteReader, Location};
+use crate::format::byte_reader::Location;
 use crate::format::columns::{Assignment, Columns, Name};
-use crate::format::missing_lines::cut_line;
-use crate::format::{Format, Options, ReadError, unreadable};
+use crate::format::{Format, LINE_BYTES_MAX, Options, ReadError, SNIFFED_BYTES, unreadable};
 
 pub(in crate::format) const FORMAT: Format = Format {
     name: "csv",
@@ -29,8 +29,7 @@ const SEPARATORS: [u8; 4] = [b',', b';', b'\t', b'|'];
 /// How many lines may stand above the header: titles, and what an export says of itself.
 const LINES_ABOVE_MAX: usize = 30;
 
-/// How many different last cells are remembered.
-const ENDINGS_MAX: usize = 1000;
+const BYTES_MAX: u64 = 2 << 30;
 
 /// Where the table begins, and what is between its columns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,37 +41,47 @@ struct Layout {
 
 /// How the table that is in this text is laid out; `None` if no line has enough known names.
 fn layout(first_bytes: &[u8], configured: &Columns) -> Option<Layout> {
-    let lines = first_bytes.split(|&byte| byte == b'\n').take(LINES_ABOVE_MAX);
-    lines.enumerate().find_map(|(above, line)| {
-        let layouts = SEPARATORS.iter().filter_map(|&separator| {
-            let names = names(line, separator)?;
-            Assignment::new(&names, configured).rows()?;
-            Some((names.len(), Layout { separator, above }))
+    lines(first_bytes)
+        .take(LINES_ABOVE_MAX)
+        .enumerate()
+        .find_map(|(above, line)| {
+            let layouts = SEPARATORS.iter().filter_map(|&separator| {
+                let names = names(line, separator)?;
+                Assignment::new(&names, configured).rows()?;
+                Some((names.len(), Layout { separator, above }))
+            });
+            layouts
+                .max_by_key(|(columns, _)| *columns)
+                .map(|(_, layout)| layout)
+        })
+}
+
+/// The lines of a text, each with its end.
+fn lines(mut text: &[u8]) -> impl Iterator<Item = &[u8]> + Clone {
+    std::iter::from_fn(move || {
+        let end = memchr::memchr2(b'\r', b'\n', text);
+        let end = end.map_or(text.len(), |at| {
+            at + 1 + usize::from(text[at..].starts_with(b"\r\n"))
         });
-        layouts
-            .max_by_key(|(columns, _)| *columns)
-            .map(|(_, layout)| layout)
+        text.split_off(..end).filter(|it| !it.is_empty())
     })
+}
+
+fn reader(text: &[u8], separator: u8) -> csv::Reader<&[u8]> {
+    let mut builder = ReaderBuilder::new();
+    builder.delimiter(separator).has_headers(false).flexible(true);
+    builder.from_reader(text)
 }
 
 /// The names in a header.
 fn names(line: &[u8], separator: u8) -> Option<Vec<Name>> {
-    let mut line = line;
-    let mut source = ByteReader::new(&mut line);
-    let mut cells = Vec::new();
-    row(&mut source, separator, &mut cells).ok()?;
-    Some(cells.iter().map(|cell| Name::in_header(&cell.text)).collect())
+    let cells = reader(line, separator).into_records().next()?.ok()?;
+    Some(cells.iter().map(Name::in_header).collect())
 }
 
 /// Whether this is a table with unknown column names. The error must then be about the columns, not about the format.
 fn looks_like_one(first_bytes: &[u8]) -> bool {
-    let lines: Vec<&[u8]> = first_bytes.split(|&byte| byte == b'\n').collect();
-    let whole = if lines.len() > 1 {
-        &lines[..lines.len() - 1]
-    } else {
-        &lines[..]
-    };
-    let filled = whole.iter().filter(|line| !line.trim_ascii().is_empty());
+    let filled = lines(first_bytes).filter(|it| it.ends_with(b"\n") && !it.trim_ascii().is_empty());
     SEPARATORS.iter().any(|&separator| {
         let mut widths = filled
             .clone()
@@ -98,29 +107,30 @@ pub(in crate::format) fn read(
     options: &Options,
     records: &mut Records<'_>,
 ) -> Result<(), ReadError> {
-    let first_bytes = input.fill_buf().map_err(unreadable)?;
+    let mut text = Vec::new();
+    input
+        .take(BYTES_MAX + 1)
+        .read_to_end(&mut text)
+        .map_err(unreadable)?;
+    if text.len() as u64 > BYTES_MAX {
+        return Err(ReadError::at(1, format!("a table may have {BYTES_MAX} bytes")));
+    }
+    let first_bytes = &text[..text.len().min(SNIFFED_BYTES)];
     let found = layout(first_bytes, &options.columns);
     let layout = found.unwrap_or_else(|| guess(first_bytes));
     let filled = |line| {
         names(line, layout.separator).map_or(0, |it| it.iter().filter(|it| !it.name.is_empty()).count())
     };
-    let mut lines = first_bytes.split(|&byte| byte == b'\n');
     // As after `sort`. A title fills a cell or two.
-    let width = lines.clone().nth(layout.above).map_or(0, filled);
+    let width = lines(first_bytes).nth(layout.above).map_or(0, filled);
     let is_row = |line| {
         filled(line) > 2.max(width / 2) && line.iter().any(u8::is_ascii_digit) && !line.starts_with(b"#")
     };
-    if let Some(at) = lines.by_ref().take(layout.above).position(is_row) {
+    if let Some(at) = lines(first_bytes).take(layout.above).position(is_row) {
         records.doubts.push(format!(
             "line {} looks like a row, but is above the header and was not read",
             at + 1
         ));
-    }
-    let mut input = input;
-    let mut source = ByteReader::new(&mut input);
-    for _ in 0..layout.above {
-        while !matches!(source.bump()?, None | Some(b'\n')) {}
-        source.begin_item();
     }
     if layout.above > 0 {
         let lines = if layout.above == 1 {
@@ -133,19 +143,29 @@ pub(in crate::format) fn read(
             layout.above + 1
         ));
     }
+    let table = &text[lines(first_bytes).take(layout.above).map(<[u8]>::len).sum()..];
+    let (mut reader, mut record) = (reader(table, layout.separator), ByteRecord::new());
     let (mut names, mut cells): (Vec<Name>, Vec<Cell>) = (Vec::new(), Vec::new());
-    // Some of what the last column held, to recognise a last cell that lacks its end.
-    let mut endings: BTreeSet<String> = BTreeSet::new();
-    loop {
-        cells.clear();
-        source.begin_item();
-        let place = source.place();
-        let is_row = match row(&mut source, layout.separator, &mut cells) {
-            Err(_) if options.cut_short && source.is_at_end() => return Ok(()),
-            is_row => is_row?,
-        };
-        if !is_row {
-            return Ok(());
+    let (mut read, mut place) = (
+        0,
+        Location {
+            line: layout.above as u64 + 1,
+            column: 1,
+        },
+    );
+    while reader
+        .read_byte_record(&mut record)
+        .map_err(|it| unreadable(it.into()))?
+    {
+        let end = reader.position().byte() as usize;
+        let is_line_end = |it: &&u8| matches!(it, b'\r' | b'\n');
+        let begin = record.position().map_or(0, |it| it.byte() as usize);
+        let begin = begin + table[begin..end].iter().take_while(is_line_end).count();
+        place.line += lines(&table[std::mem::replace(&mut read, begin)..begin]).count() as u64;
+        let is_cut = options.cut_short && end == table.len();
+        match split(&record, &table[begin..end], &mut cells) {
+            Err(_) if is_cut => break,
+            split => split.map_err(|it| ReadError::at(place.line, it))?,
         }
         // Spreadsheets leave rows of bare separators below the table, and empty columns beside it.
         if cells.iter().all(|cell| cell.text.trim().is_empty()) {
@@ -155,7 +175,7 @@ pub(in crate::format) fn read(
             names = cells.iter().map(|cell| Name::in_header(&cell.text)).collect();
             let assignment = Assignment::new(&names, &options.columns);
             if assignment.rows().is_none() {
-                return Err(place.error(super::unclear(&names)));
+                return Err(ReadError::at(place.line, super::unclear(&names)));
             }
             continue;
         }
@@ -168,10 +188,10 @@ pub(in crate::format) fn read(
                 "this row has {filled} cells, and the header {}: a value that holds a separator has to be in quotes",
                 names.len()
             );
-            return Err(place.error(text));
+            return Err(ReadError::at(place.line, text));
         }
-        if cells.len() < names.len() && source.is_at_end() && options.cut_short {
-            return Ok(());
+        if cells.len() < names.len() && is_cut {
+            break;
         }
         if cells.len() < names.len() {
             let text = format!(
@@ -179,98 +199,56 @@ pub(in crate::format) fn read(
                 cells.len(),
                 names.len()
             );
-            return Err(place.error(text));
+            return Err(ReadError::at(place.line, text));
         }
-        if let Some(last) = cells.last().filter(|it| !it.is_quoted) {
-            let is_torn = source.place().column > 1;
-            if is_torn && may_be_cut(&last.text, &endings) {
-                records.doubts.push(cut_line(place.line));
-            } else if endings.len() < ENDINGS_MAX && !endings.contains(&last.text) {
-                endings.insert(last.text.clone());
-            }
-        }
-        records.add(&names, &cells, place)?;
+        let added = records.add(&names, &cells, place);
+        added.map_err(|it| ReadError { column: None, ..it })?;
     }
+    Ok(())
 }
 
-/// Whether the last cell of a file is the beginning of one above it.
-fn may_be_cut(last: &str, above: &BTreeSet<String>) -> bool {
-    above
-        .iter()
-        .any(|it| it.trim_end().len() > last.len() && it.starts_with(last))
+/// Fills the cells of a record, which the file has as `row`.
+fn split(record: &ByteRecord, row: &[u8], cells: &mut Vec<Cell>) -> Result<(), String> {
+    if row.len() > LINE_BYTES_MAX {
+        return Err(format!(
+            "this row is longer than {LINE_BYTES_MAX} bytes, or has a quote that is never closed"
+        ));
+    }
+    cells.resize_with(record.len(), Cell::default);
+    let has_quotes = row.contains(&b'"');
+    for (cell, bytes) in cells.iter_mut().zip(record) {
+        let text =
+            str::from_utf8(bytes).map_err(|_| "not UTF-8: save the file as UTF-8 (Excel: CSV UTF-8)")?;
+        let is_in_row = |text: &str| memchr::memmem::find(row, text.as_bytes()).is_some();
+        let has_break = has_quotes && text.contains(['\r', '\n']);
+        // Only then does it matter.
+        cell.is_quoted = has_quotes && (has_break || text.trim().len() < text.len()) && {
+            let quoted = format!("\"{}\"", text.replace('"', "\"\""));
+            is_in_row(&quoted)
+        };
+        if has_break && !cell.is_quoted {
+            return Err("a quote in this row is never closed: a quote within a cell is written twice".into());
+        }
+        if has_quotes && !text.contains('"') && !is_in_row(text.trim()) {
+            return Err("a cell goes on after its quotes: a quote within a cell is written twice".into());
+        }
+        // `csv` sees no quotes after a blank, as in `put, "x"`.
+        let inner = text.trim().strip_prefix('"').and_then(|it| it.strip_suffix('"'));
+        let inner = inner.filter(|_| !cell.is_quoted && text.starts_with(' '));
+        cell.is_quoted |= inner.is_some();
+        inner.unwrap_or(text).clone_into(&mut cell.text);
+    }
+    Ok(())
 }
 
 /// The layout of a table without known names: its first filled line is the header.
 fn guess(first_bytes: &[u8]) -> Layout {
-    let mut lines = first_bytes.split(|&byte| byte == b'\n').enumerate();
-    let (above, line) = lines
+    let (above, line) = (lines(first_bytes).enumerate())
         .find(|(_, line)| !line.trim_ascii().is_empty())
         .unwrap_or((0, b""));
     let count = |separator: &u8| line.iter().filter(|byte| *byte == separator).count();
     Layout {
         separator: SEPARATORS.into_iter().max_by_key(count).unwrap_or(b','),
         above,
-    }
-}
-
-/// Reads the next row; false at the end.
-fn row(source: &mut ByteReader<'_>, separator: u8, cells: &mut Vec<Cell>) -> Result<bool, ReadError> {
-    if source.peek()?.is_none() {
-        return Ok(false);
-    }
-    loop {
-        let place = source.place();
-        let mut bytes = Vec::new();
-        // What surrounds quotes has no meaning.
-        while matches!(source.peek()?, Some(b' ' | b'\t')) && source.peek()? != Some(separator) {
-            bytes.extend(source.bump()?);
-        }
-        let is_quoted = source.peek()? == Some(b'"');
-        if is_quoted {
-            bytes.clear();
-            quoted(source, separator, &mut bytes)?;
-        }
-        while let Some(byte) = source.peek()? {
-            if byte == separator || byte == b'\n' {
-                break;
-            }
-            bytes.extend(source.bump()?);
-        }
-        let text = String::from_utf8(bytes)
-            .map_err(|_| place.error("not UTF-8: save the file as UTF-8 (Excel: CSV UTF-8)"))?;
-        cells.push(Cell {
-            text,
-            is_quoted,
-            is_json: false,
-            place: Some(place),
-        });
-        if source.bump()? != Some(separator) {
-            return Ok(true);
-        }
-    }
-}
-
-/// Reads what is in quotes, and the quotes.
-fn quoted(source: &mut ByteReader<'_>, separator: u8, bytes: &mut Vec<u8>) -> Result<(), ReadError> {
-    let begin: Location = source.place();
-    source.bump()?;
-    loop {
-        match source.bump()? {
-            None => return Err(begin.error("this quote is never closed")),
-            Some(b'"') if source.peek()? == Some(b'"') => bytes.extend(source.bump()?),
-            Some(b'"') => break,
-            Some(byte) => bytes.push(byte),
-        }
-    }
-    while matches!(source.peek()?, Some(b' ' | b'\t' | b'\r')) && source.peek()? != Some(separator) {
-        source.bump()?;
-    }
-    match source.peek()? {
-        None | Some(b'\n') => Ok(()),
-        Some(byte) if byte == separator => Ok(()),
-        Some(_) => {
-            Err(source
-                .error("expected the end of the cell after its quotes: a quote within is written twice"))
-        }
     }
 }

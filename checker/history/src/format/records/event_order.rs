@@ -13,18 +13,17 @@ use std::collections::BinaryHeap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::column_use::ColumnUse;
 use super::map_calls::MapCalls;
 use super::unordered_operations::{Row, Rows, Timestamp};
+use super::used_columns::{UsedColumns, is_blank};
 use crate::format::canonical_functions::{self, Evidence};
-use crate::format::columns::Column;
 use crate::format::history_builder::Builder;
 use crate::format::outcome_words::is_mismatch;
 use crate::format::time::{Unit, is_fraction, nanoseconds};
 use crate::format::{Options, ReadError, is_no_such_key};
 use crate::history::Record;
 use crate::history::final_marks::is_final_read;
-use crate::{EventType, History, Outcome, Value};
+use crate::{Dialect, EventType, History, Outcome, Value};
 
 impl Rows {
     /// The history of all operations.
@@ -34,17 +33,13 @@ impl Rows {
     pub(super) fn finish(
         mut self,
         options: &Options,
-        mut columns: ColumnUse,
+        mut columns: UsedColumns,
         map_calls: MapCalls,
     ) -> Result<History, ReadError> {
-        let (functions, doubts) = match options.functions.are_opaque {
+        let functions = match options.functions.are_opaque {
             true => {
                 let name = |given: &String| options.functions.get(given).unwrap_or(given).to_owned();
-                self.notes.splice(..0, columns.note());
-                (
-                    self.functions.names.iter().map(name).collect(),
-                    Vec::from_iter(columns.doubt.take()),
-                )
+                self.functions.names.iter().map(name).collect()
             }
             false => match map_calls.functions() {
                 Some(functions) => {
@@ -54,13 +49,13 @@ impl Rows {
                         _ => f.clone(),
                     });
                     map_calls.used.iter().for_each(|name| columns.take_back(name));
-                    let (_, doubts) = self.interpret(as_register.collect(), options, &mut columns)?;
+                    self.interpret(as_register.collect(), &mut columns)?;
                     map_calls.apply(&mut self);
-                    (functions, doubts)
+                    functions
                 }
                 None => {
                     let functions = self.name_functions(options)?;
-                    self.interpret(functions, options, &mut columns)?
+                    self.interpret(functions, &mut columns)?
                 }
             },
         };
@@ -90,7 +85,7 @@ impl Rows {
             ..Options::default()
         };
         let mut builder = Builder::new(&plain);
-        let (mut numbers, mut lines) = (vec![0; self.rows.len()], Vec::with_capacity(self.rows.len()));
+        let (mut numbers, mut count) = (vec![0; self.rows.len()], 0);
         self.nemesis.sort_by_key(|it| moment(it.0));
         let mut nemesis = self.nemesis.iter().peekable();
         for (now, ends, id) in events {
@@ -100,8 +95,7 @@ impl Rows {
             let row = &self.rows[id];
             if !ends {
                 processes[id] = clients.begin(row);
-                numbers[id] = lines.len() as u32;
-                lines.push(row.line);
+                (numbers[id], count) = (count, count + 1);
                 builder.is_final =
                     row.details.is_final || self.functions.names.get(row.f).is_some_and(|f| is_final_read(f));
             }
@@ -137,43 +131,32 @@ impl Rows {
         self.notes.extend(clients.notes());
         let mut history = builder.finish()?;
         history.notes = self.notes;
-        history.dialect = self.dialect;
-        history.doubts.extend(doubts);
-        options.columns.tell(&mut history.passed_over);
-        drop(self.rows);
-        let mut unread = columns.into_unread(&mut history.passed_over.marks);
-        unread.renumber(&numbers);
-        let remedy = "--columns OURS=THEIRS uses it, if it is one of ours (docs/reference/histories.md)";
-        unread
-            .judge_columns(&mut history, remedy, |_| true)
-            .map_err(|(op, message)| ReadError::at(lines[op], message))?;
+        history.dialect = Dialect {
+            is_of_records: true,
+            ..self.dialect
+        };
+        history.doubts.extend(columns.doubt.take());
+        columns.finish(&mut history, &numbers)?;
         Ok(history)
     }
 
-    /// Applies what we know of functions by their names. Returns those names, and the doubts that arose.
+    /// Applies what we know of functions by their names, and returns those names.
     fn interpret(
         &mut self,
         mut functions: Vec<String>,
-        options: &Options,
-        columns: &mut ColumnUse,
-    ) -> Result<(Vec<String>, Vec<String>), ReadError> {
+        columns: &mut UsedColumns,
+    ) -> Result<Vec<String>, ReadError> {
         columns.unwrap_objects(self, &functions);
         self.take_words_for_values(&functions);
-        columns.use_conditions(self, &mut functions, options.columns.names(Column::Expected));
-        self.notes.splice(..0, columns.note());
-        let mut doubts = Vec::from_iter(columns.doubt.take());
-        if let Some((name, may_be_other)) = &columns.status
-            && let Some(loss) =
-                super::ambiguous_ok_false::loss_behind_other_flag(&self.rows, &functions, name)
-        {
-            if *may_be_other {
-                return Err(loss);
-            }
-            doubts.push(loss.to_string());
-        }
-        super::ambiguous_ok_false::settle(self, &functions)?;
+        let (cas, has_status) = (functions.len(), columns.status().is_some());
+        functions.push("cas".to_owned());
         for row in &mut self.rows {
-            settle(row, &functions[row.f], columns.status.is_some())?;
+            let expected = row.details.expected.take();
+            if let Some(expected) = expected.filter(|it| !(self.dialect.has_zero_values && is_blank(it))) {
+                row.output.take_if(|it| *it == row.input || is_blank(it));
+                (row.f, row.input) = (cas, Value::pair(*expected, std::mem::take(&mut row.input)));
+            }
+            settle(row, &functions[row.f], has_status)?;
         }
         self.put_versions_in_values(&mut functions)?;
         for row in self.rows.iter_mut().filter(|row| row.end.is_some()) {
@@ -185,7 +168,7 @@ impl Rows {
                 row.outcome = Outcome::Fail;
             }
         }
-        Ok((functions, doubts))
+        Ok(functions)
     }
 
     /// A read that returns `pending` has found that, if somebody wrote it.
@@ -364,6 +347,8 @@ fn settle(row: &mut Row, f: &str, has_status: bool) -> Result<(), ReadError> {
         // What is said of a read is what it found.
         ("read", output) => {
             let found = output.clone().unwrap_or_else(|| row.input.clone());
+            // An object may ask for something else than the latest value, which the model has to see.
+            let asks_more = matches!(row.input, Value::Map(_)) && found != row.input;
             row.output = Some(
                 if row.outcome == Outcome::Ok && row.details.found != Some(false) {
                     found
@@ -371,7 +356,9 @@ fn settle(row: &mut Row, f: &str, has_status: bool) -> Result<(), ReadError> {
                     Value::Null
                 },
             );
-            row.input = Value::Null;
+            if !asks_more {
+                row.input = Value::Null;
+            }
         }
         ("cas", _)
             if row.details.is_found_ok && row.details.found == Some(false) && row.outcome == Outcome::Ok =>
@@ -391,7 +378,7 @@ fn settle(row: &mut Row, f: &str, has_status: bool) -> Result<(), ReadError> {
             let says_yes = output.is_null()
                 || *output == row.input
                 || matches!(output.to_string().to_lowercase().as_str(), "true" | "ok" | "");
-            // The model reads it, or has it judged as not read. Bare numbers and words may be the only outcome there is.
+            // The model reads it, or refuses it. Bare numbers and words may be the only outcome there is.
             let may_be_tag = matches!(output, Value::Str(text) if text.contains(|it: char| it.is_ascii_digit()))
                 || output.as_pair().is_some();
             if !says_yes && (has_status || may_be_tag) {

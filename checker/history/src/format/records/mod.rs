@@ -12,9 +12,7 @@
 //! [`json`] parse files, [`etcd_robustness`] reads the reports of etcd's own tests, and [`event_order`] sorts the operations into
 //! events.
 
-mod ambiguous_ok_false;
 mod cell;
-mod column_use;
 pub(super) mod csv;
 pub(super) mod etcd_robustness;
 mod event_order;
@@ -23,16 +21,17 @@ mod map_calls;
 mod operation_fields;
 mod table_value;
 mod unordered_operations;
+mod used_columns;
 
 use rustc_hash::FxHashMap;
 
 use super::columns::{Assignment, Column, Name};
 use super::time::{Time, Unit};
 use cell::Cell;
-use column_use::ColumnUse;
 use map_calls::MapCalls;
 use operation_fields::Record;
 use unordered_operations::{Details, Row, Rows, Timestamp};
+use used_columns::UsedColumns;
 
 use super::byte_reader::Location;
 use super::history_builder::same_key;
@@ -63,7 +62,7 @@ pub(super) struct Records<'o> {
     /// The error for a file that has only remarks. They may as well be operations whose names we don't know.
     only_remarks: Option<ReadError>,
     map_calls: MapCalls,
-    columns: ColumnUse,
+    columns: UsedColumns,
     /// What may be missing from the files.
     doubts: Vec<String>,
     /// If durations take the unit of a wall clock: whether any is between a microsecond and a second.
@@ -95,7 +94,7 @@ impl<'o> Records<'o> {
             remarks: 0,
             only_remarks: None,
             map_calls: MapCalls::default(),
-            columns: ColumnUse::default(),
+            columns: UsedColumns::new(&options.columns),
             doubts: Vec::new(),
             has_usual_duration: None,
         }
@@ -166,7 +165,7 @@ impl<'o> Records<'o> {
                     self.endless.get_or_insert_with(|| place.error(unclear(names)));
                 }
                 self.columns.begin(names, &assignment);
-                let missing = assignment.missing(&options.columns);
+                let missing = options.columns.missing_from(names);
                 if self.rows.rows.is_empty() {
                     // Go's JSON has the names of exported fields.
                     let is_exported =
@@ -200,6 +199,7 @@ impl<'o> Records<'o> {
             None => Err(place.error(unclear(names))),
         };
         if let Ok(Some(id)) = added {
+            record.refuse_ambiguous_flag()?;
             let row = &self.rows.rows[id];
             self.columns.add(
                 &record,
@@ -274,7 +274,10 @@ impl<'o> Records<'o> {
             outcome: Outcome::Info,
             node: Some(record.text(Column::Node)).filter(|node| !node.is_empty()),
             error: None,
-            details: record.details()?,
+            details: Details {
+                expected: record.condition(self.canonical(f))?,
+                ..record.details()?
+            },
         };
         let id = self
             .rows
@@ -406,6 +409,7 @@ impl<'o> Records<'o> {
             same_key(f, row.key.as_ref(), &key).map_err(|message| record.place.error(message))?;
         }
         row.details = Details {
+            expected: row.details.expected.take(),
             if_version: row.details.if_version.clone(),
             is_final: row.details.is_final || record.flag(Column::Final) == Some(true),
             ..record.details()?
@@ -429,7 +433,7 @@ impl<'o> Records<'o> {
         if marks.iter().any(|it| it.value.eq_ignore_ascii_case(&word)) {
             return;
         }
-        if self.doubtful.is_none() && outcome_words::is_doubtful(&word) && !record.is_ok_false() {
+        if self.doubtful.is_none() && outcome_words::is_doubtful(&word) {
             self.doubtful = Some((word, record.place.line));
         }
     }

@@ -36,8 +36,12 @@ impl Record<'_> {
             .map_err(|message| self.error(column, &message))
     }
 
-    /// In a table, `1.1` and `1.10` are two keys.
+    /// In a table, `1.1` and `1.10` are two keys. One of several columns is the list of their texts.
     pub(super) fn key(&self) -> Result<Value, ReadError> {
+        let parts = self.assignment.key_parts.iter().map(|&at| &self.cells[at]);
+        if parts.len() > 1 && !parts.clone().all(Cell::is_absent) {
+            return Ok(Value::List(parts.map(|it| Value::Str(it.plain())).collect()));
+        }
         Ok(match (self.value(Column::Key)?, self.cell(Column::Key)) {
             (Value::Number(_) | Value::Bool(_), Some(cell)) if !cell.is_json => Value::Str(cell.plain()),
             (key, _) => key,
@@ -46,13 +50,9 @@ impl Record<'_> {
 
     /// An error in this column.
     pub(super) fn error(&self, column: Column, message: &str) -> ReadError {
-        let place = self
-            .cell(column)
-            .and_then(|cell| cell.place)
-            .unwrap_or(self.place);
         match self.assignment.places[column as usize] {
-            Some((name, _)) => place.error(format!("`{}`: {message}", self.names[name])),
-            None => place.error(message),
+            Some((name, _)) => self.place.error(format!("`{}`: {message}", self.names[name])),
+            None => self.place.error(message),
         }
     }
 
@@ -168,31 +168,39 @@ impl Record<'_> {
         }
     }
 
-    /// The name of the outcome, and whether it may say something else. A plain `ok` says how it went, unless the record has
-    /// another place for failures.
-    pub(super) fn status_name(&self) -> Option<(&Name, bool)> {
-        let name = &self.names[self.assignment.places[Column::Status as usize]?.0];
-        Some((
-            name,
-            name.name.starts_with(char::is_uppercase)
-                || name.is_inner()
-                || self.assignment.has(Column::Error),
-        ))
-    }
-
-    /// Whether its result has `Ok: false` and no error, and nobody said what that means.
-    pub(super) fn is_ok_false(&self) -> bool {
-        self.status_name()
-            .is_some_and(|(name, may_be_other)| may_be_other && name.name.eq_ignore_ascii_case("ok"))
-            && self.is_flag_false()
-    }
-
-    /// The same of an outcome with any name.
-    fn is_flag_false(&self) -> bool {
-        !self.assignment.is_status_explicit
+    /// Refuses an `Ok` that is false without an error. In Go that is "not found" (`value, ok := m[key]`) as often as "no reply"
+    /// (`ok := Call(...)`), and so it is wherever failures have a column of their own.
+    pub(super) fn refuse_ambiguous_flag(&self) -> Result<(), ReadError> {
+        let Some((place, _)) = self.assignment.places[Column::Status as usize] else {
+            return Ok(());
+        };
+        let name = &self.names[place];
+        let is_of_go =
+            name.is_inner() || self.cells[place].is_json && name.name.starts_with(char::is_uppercase);
+        let is_ambiguous = (is_of_go || self.assignment.has(Column::Error))
+            && !self.assignment.is_status_explicit
             && self.flag(Column::Status) == Some(false)
             && self.flag(Column::Unknown) != Some(true)
-            && self.problem().is_none()
+            && self.problem().is_none();
+        if !is_ambiguous {
+            return Ok(());
+        }
+        let name = pasteable(&name.name);
+        let message = format!(
+            "it is false, and no error says why: --columns found={name} says that the key or the expected value was not there, and \
+             --columns status={name} that the call failed"
+        );
+        Err(self.error(Column::Status, &message))
+    }
+
+    /// What a write wants to find, if the user has said which column has that.
+    pub(super) fn condition(&self, f: &str) -> Result<Option<Box<Value>>, ReadError> {
+        let cell = self.cell(Column::Expected);
+        let is_given =
+            self.assignment.has_conditional_writes && f == "write" && cell.is_some_and(|it| !it.is_absent());
+        is_given
+            .then(|| self.value(Column::Expected).map(Box::new))
+            .transpose()
     }
 
     /// What it says beside argument and result.
@@ -208,8 +216,7 @@ impl Record<'_> {
         Ok(Details {
             is_result_whole: whole_result.is_some_and(|(place, _)| self.names[place].around.is_none()),
             found: self.flag(Column::Found),
-            is_ok_false: self.is_ok_false(),
-            is_flag_false: self.is_flag_false(),
+            expected: None,
             is_final: self.flag(Column::Final) == Some(true),
             observed: match self.cell(Column::Observed).filter(|it| !it.is_absent()) {
                 Some(_) => Some(Box::new(self.value(Column::Observed)?)),

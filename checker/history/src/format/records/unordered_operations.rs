@@ -45,10 +45,8 @@ pub(super) struct Details {
     pub(super) is_result_whole: bool,
     /// Whether a read found its key.
     pub(super) found: Option<bool>,
-    /// Its result has `Ok: false`, and nothing says why.
-    pub(super) is_ok_false: bool,
-    /// The same of an outcome with any name.
-    pub(super) is_flag_false: bool,
+    /// What a write wants to find, which makes it a compare-and-set.
+    pub(super) expected: Option<Box<Value>>,
     pub(super) is_final: bool,
     /// What a refused compare-and-set saw.
     pub(super) observed: Option<Box<Value>>,

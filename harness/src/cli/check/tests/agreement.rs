@@ -59,7 +59,7 @@ pub(super) fn round(model: &str) -> (&'static str, Option<&'static str>) {
     }
 }
 
-fn value(template: &str, round: i64) -> Value {
+pub(super) fn value(template: &str, round: i64) -> Value {
     let text = template
         .replace('K', "N")
         .replace("ALL", &json!(Vec::from_iter(1..=round)).to_string())
@@ -113,7 +113,7 @@ fn sample(model: &Model, seed: u64) -> (History, Options) {
 }
 
 /// None if the model refuses the history or the options.
-fn checked(
+pub(super) fn checked(
     model: &'static Model,
     history: &History,
     options: &Options,

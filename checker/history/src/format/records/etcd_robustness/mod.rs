@@ -391,7 +391,6 @@ impl Report {
             )),
             foreign.first().map(|revision| format!("no request here wrote what was found at revision {revision}")),
             self.has_empty_file.then(|| "a file is empty, though etcd's tests write no empty ones".to_owned()),
-            lacks_watches.then(|| "the report has no watches, though etcd's tests watch every member".to_owned()),
         ];
         (dialect, doubts.into_iter().flatten().collect())
     }
@@ -410,7 +409,7 @@ impl Report {
         (history.dialect, history.doubts) = (dialect, doubts);
         let notes = [
             Some(match watches {
-                0 => "a report of etcd's robustness tests".to_owned(),
+                0 => "a report of etcd's robustness tests; it has no watches, though those tests watch every member".to_owned(),
                 _ => format!(
                     "a report of etcd's robustness tests; its watches ({watches}) are numbered in the order of their \
                      files, and watch 1 is client {first}"
