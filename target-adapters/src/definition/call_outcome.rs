@@ -124,9 +124,13 @@ impl Call {
         if is_listed {
             return None;
         }
+        let leads_into = |pointer: &Option<Pointer>, name: &str| {
+            pointer.iter().any(|it| it.steps().0.first() == Some(&name))
+        };
         let is_expected = |name: &str, value: &Json| {
             matches!(request.key, Some(Value::Str(key)) if value == key)
-                || (self.observed.iter().chain(&self.value)).any(|it| it.steps().0.first() == Some(&name))
+                || leads_into(&self.observed, name)
+                || leads_into(&self.value, name) && !error_heuristics::is_wrapper(name)
         };
         // In a reply that tells of an error, `ok` is false too. Only a call that depends on its object has another reason for that.
         if completion.outcome == Outcome::Fail {
