@@ -23,7 +23,7 @@ fn registers(
 fn checks(history: &partita::checker::History, checker: &dyn HistoryChecker, context: &CheckContext, a: Operation) {
     let _ = check_with(history, checker, &Default::default(), context.stop);
     let _ = (context.wants_findings, a.precedes(&a), a.invoked.time, a.completed.map(|it| it.time));
-    let _ = (InputError::new(0, "why"), Value::unreadable("text"), Options::default().initial);
+    let _ = (InputError::new(0, &a, "why".into()), Value::unreadable(b"text"), Options::default().initial);
 }
 
 fn simulates<P: partita_protocols::Protocol>() {

@@ -2,7 +2,7 @@
 //!
 //! - `mix`: draws calls from a random part of those that the store offers.
 //! - `concurrent`: the generator of `ordered-map`. `races`: which of its writes overlap.
-//! - [`test_case`]: draws the steps of one test case. [`inventory`]: which of them are possible by then, and how the whole store is read.
+//! - [`test_case`](mod@test_case): draws the steps of one test case. [`inventory`]: which of them are possible by then, and how the whole store is read.
 //! - `bulk`: test cases with thousands of keys. `spelling`: long and binary keys. [`keyed`]: test cases on lists, sets and registers.
 
 mod bulk;
