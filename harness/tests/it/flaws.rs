@@ -124,10 +124,12 @@ fn each_flaw_fails_a_hunt_in_which_another_is_suppressed() {
     }
     let hunt = |flaws: &str, known: &str| {
         // A hunt's faults are short, so only many of them tell that the leader is never replaced.
-        let length = match flaws.contains("no-failover") {
-            true => "--time-limit 4s --time-budget 60s",
-            false => "--time-limit 12s --time-budget 1s",
+        let (length, stale) = match flaws.contains("no-failover") {
+            true => ("--time-limit 4s --time-budget 60s", "stale-reads"),
+            // The node with the stale reads may be killed for a while.
+            false => ("--time-limit 12s --time-budget 1s", "stale-reads=9"),
         };
+        let flaws = &flaws.replace("stale-reads", stale);
         let options = format!(
             "--nodes 3 --jobs 1 --rate 50 --workload register --nemesis kill:leader --shrink-time 0s --keep-going {length}"
         );

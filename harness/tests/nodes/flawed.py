@@ -101,7 +101,8 @@ class Replica:
             if self.has("invents") and self.position % 7 == 0:
                 return 200, 987654321
             # The node that has acknowledged the write knows it, and so do all in the end. So nothing looks lost.
-            if self.has("stale-reads", until=3) and self.writers.get(key) not in (None, NAME) and NAME == "n2":
+            is_stale = NAME == "n2" and self.has("stale-reads", until=float(FLAWS.get("stale-reads") or 3))
+            if is_stale and self.writers.get(key) not in (None, NAME):
                 return 200, self.former[key]
             return 200, self.values.get(key)
         if is_in_shard and self.has("shard-refuses", until=9):
