@@ -157,6 +157,7 @@ impl<'a> Node<'a> {
             {
                 self.send(ready.take_messages());
             }
+            let has_snapshot = !ready.snapshot().is_empty();
             self.store(&mut ready)?;
             self.trace.stored(ready.number());
             self.send(ready.take_messages());
@@ -169,6 +170,10 @@ impl<'a> Node<'a> {
             self.unapplied.extend(ready.take_committed_entries());
             let mut light = self.raw.advance_append(ready);
             self.trace.advanced(&self.raw);
+            // A campaign reads the log from the applied index on, and panics if a snapshot has replaced that.
+            if has_snapshot {
+                self.raw.advance_apply_to(self.state.applied);
+            }
             self.send(light.take_messages());
             self.unapplied.extend(light.take_committed_entries());
             if !self.settings.overlap {
