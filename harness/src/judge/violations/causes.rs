@@ -37,8 +37,13 @@ const WRONG_READ: &[&str] = &[STALE];
 const TABLE: &[(&[&str], Effects)] = &[
     (&["vote-up-to-date", "commit-needs-quorum"], Only(&[LOST_ENTRY])),
     (
-        &["one-vote", "rising-terms", "leader-needs-quorum"],
+        &["one-vote", "leader-needs-quorum"],
         Only(&[LOST_ENTRY, TWO_LEADERS]),
+    ),
+    // A node whose stored term has fallen goes on to answer in the later one.
+    (
+        &["rising-terms"],
+        Only(&[LOST_ENTRY, TWO_LEADERS, &["durable-first"]]),
     ),
     (
         &[
