@@ -141,6 +141,11 @@ fn times_and_the_numbers_of_rows_need_no_option() {
         "ignored `row`, `Latency_ms`, `id`, `TraceId`, `timeout`",
     );
     expect(&rows.replace("a2", "a1"), "", Refused, "`id`");
+    let as_of = table("op,value,input.at put,1, put,2, get,1,16");
+    expect(&as_of, "", Refused, "`input.at`");
+    let many = String::from_iter((0..1100).map(|it| format!(r#""metadata.{it}":1,"#)));
+    let behind = format!(r#"{{"op":"get","value":null,"start":1,"end":2,{many}"zork":1}}"#);
+    expect(&behind, "", Refused, "`zork`");
 }
 
 #[test]

@@ -15,8 +15,6 @@ const HARMLESS: &str = "bytes comment comments correlationid createdat datacente
                         timeout title trace traceid zone";
 /// What changes none if it numbers the rows, as an [id](Column::Id) does. If a value repeats, it may be a key.
 const NUMBERING: &str = "column1 index line lineno n no number row seq sequence unnamed0 uuid";
-/// An input with more names uses them as data, and the rest are not named.
-const NAMES_MAX: usize = 1024;
 /// How many are named in one sentence.
 const NAMED_MAX: usize = 10;
 
@@ -30,10 +28,12 @@ pub(super) fn is_harmless(name: &str) -> bool {
     let last = last_part(name);
     let bare = Unit::at_end(&last).map_or(&*last, |it| it.0);
     let outermost = plain(name.split('.').next().unwrap_or(name));
+    // A time inside an argument may ask for an older state.
+    let is_argument = Column::Input.is_called(&outermost);
     HARMLESS
         .split(' ')
         .any(|it| [&*last, bare, &*outermost].contains(&it))
-        || Column::called(&last).is_some_and(|(it, ..)| it.is_time() || it == Column::Node)
+        || Column::called(&last).is_some_and(|(it, ..)| it.is_time() && !is_argument || it == Column::Node)
 }
 
 /// One column or member.
@@ -71,7 +71,6 @@ impl Unread {
     pub(super) fn add(&mut self, (op, line): (OpId, u64), name: &str, value: impl FnOnce() -> Value) {
         let place = match self.places.get(name) {
             Some(&place) => place,
-            None if self.members.len() == NAMES_MAX => return,
             None => self.begin(name, line),
         };
         let member = &mut self.members[place];
