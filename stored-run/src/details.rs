@@ -67,7 +67,7 @@ pub struct ReachedGroups {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Traced {
     pub elections: Option<u64>,
-    /// Terms with several candidates.
+    /// The times at which several nodes stood before one of them had won.
     pub contested_elections: Option<u64>,
     pub truncations: Option<u64>,
 }

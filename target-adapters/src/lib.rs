@@ -50,6 +50,7 @@ pub use partita_target::{
     TwinStatus,
 };
 
+pub use definition::Host;
 pub use definition::shipped::{SHIPPED, Shipped};
 pub use drop_root::{AS_USER, run_as_user};
 pub use maelstrom::NAME as MAELSTROM;
@@ -132,12 +133,23 @@ pub fn states_nodes(target: &dyn Target) -> bool {
     target.facts().definition.is_some_and(definition::states_nodes)
 }
 
+/// The host of a definition, if it has one. A variant follows the path.
+///
+/// # Errors
+/// As [`read`].
+pub fn host(definition: &Path) -> Result<Option<Host>, String> {
+    let (path, variant) = split_variant(definition);
+    definition::host(path, variant)
+}
+
 fn defined(definition: &Path) -> Result<&'static definition::DefinedTarget, String> {
-    let with_variant = definition.to_str().and_then(path_and_variant);
-    let (path, variant) = with_variant.map_or((definition, None), |(path, variant)| {
-        (Path::new(path), Some(variant))
-    });
+    let (path, variant) = split_variant(definition);
     definition::target(path, variant)
+}
+
+fn split_variant(definition: &Path) -> (&Path, Option<&str>) {
+    let with_variant = definition.to_str().and_then(path_and_variant);
+    with_variant.map_or((definition, None), |(path, variant)| (Path::new(path), Some(variant)))
 }
 
 /// Whether this is the path of a definition file, perhaps with a variant, and not the name of a target.

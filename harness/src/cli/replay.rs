@@ -39,6 +39,11 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     if let Some(until) = arguments.until {
         return stop_at(arguments, until);
     }
+    let mut options = vec![format!("--runs-dir={}", arguments.runs_dir.display())];
+    options.extend(arguments.json.then(|| "--json".into()));
+    if let Some(ended) = super::simulate::host::repeat(&arguments.run, &options) {
+        return ended;
+    }
     let times = arguments.times;
     let finished = |number, run: &FinishedRun| {
         if !arguments.json {

@@ -88,6 +88,11 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             what.display()
         ));
     }
+    let mut options = vec![format!("--shrink-time={}ms", arguments.time_budget.as_millis())];
+    options.extend(arguments.json.then(|| "--json".into()));
+    if let Some(ended) = super::simulate::host::repeat(what, &options) {
+        return ended;
+    }
     // The directory of a simulated run contains a scenario. It is a single JSON object, which no history is.
     let in_run = RunFile::Scenario.of(what);
     match scenario_file::read(if in_run.is_file() { &in_run } else { what }) {

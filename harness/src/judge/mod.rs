@@ -32,10 +32,11 @@ pub(crate) mod work_in_flight;
 use std::path::Path;
 
 use partita_checker::findings::Findings;
-use partita_checker::{Analysis, InputError, Model, Verdict, Witness};
+use partita_checker::{Analysis, Check, InputError, Model, Verdict, Witness};
 use partita_history::History;
 use partita_stored_run::evidence::expected::Expected;
 use partita_stored_run::evidence::{Doubt, Evidence, Extent, Identity};
+use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::{
     CheckKind, CheckResults, Details, EndReason, LAG, LongestOutages, ReachedGroups, RunFile, Site,
     StoredRun, Summary,
@@ -45,9 +46,12 @@ pub(crate) use self::checks::ran_as_planned::shortfalls;
 pub(crate) use self::checks::stored_results::FACT as STORED_RESULTS;
 pub(crate) use self::checks::unfinished::DID_NOT_END;
 use self::checks::{Case, Measured};
+use self::cluster::ClusterChecks;
 use self::gossip_stats::{Figures, StableLatency};
 use self::history::{Allowances, Checkers};
 use self::liveness::Liveness;
+use self::trace_file::Trace;
+use crate::os::checker_budget;
 use crate::verdict;
 
 /// What the judge says of a run.
@@ -124,6 +128,36 @@ pub(crate) fn judge(
         .filter(|_| evidence.expected.is_definition);
     let lag = lagging.map(|node| (LAG, lagging_reads::sentence(node)));
     Ok(judgement.with_facts(|it| Vec::from_iter(lints::facts(it, history).into_iter().chain(lag))))
+}
+
+/// Judges a simulated run by the same checks, before it is stored. Most such runs never are.
+///
+/// # Errors
+/// When its history makes no sense to the model.
+pub(crate) fn judge_in_memory(
+    evidence: &Evidence,
+    history: &History,
+    (record, trace): (&NodeRecord, Option<Trace>),
+    model: &'static Model,
+) -> anyhow::Result<Summary> {
+    let checking = &evidence.expected.checking;
+    let (options, has_time) = (checking.options(), checker_budget::until(checking.time));
+    let check = Check {
+        wants_findings: false,
+        wants_permanent_loss: true,
+        ..Check::new(history, model, &options)
+    };
+    let result = check.run(&|| !has_time()).map(|it| it.0);
+    let of_history = analyses(vec![result], &[model])?;
+    let measured = Measured::of_cluster(ClusterChecks::with_trace(record, history, trace, &of_history));
+    let (mut summary, _) = checks::decide(&Case {
+        evidence,
+        history,
+        of_history: &of_history,
+        measured: &measured,
+    });
+    summary.details = details(evidence, measured);
+    Ok(summary)
 }
 
 fn details(

@@ -40,8 +40,9 @@ pub(crate) struct Trace {
 #[derive(Default)]
 struct Counts {
     won: BTreeSet<u64>,
-    /// By term.
-    candidates: BTreeMap<u64, BTreeSet<String>>,
+    /// The first who has stood since the last election was won, and whether another has since.
+    candidate: Option<(String, bool)>,
+    has_candidates: bool,
     contested: u64,
     truncations: u64,
 }
@@ -49,11 +50,18 @@ struct Counts {
 impl Counts {
     fn add(&mut self, transition: (&str, Transition)) {
         match transition {
-            (_, Transition::Elected(term)) => drop(self.won.insert(term)),
+            (_, Transition::Elected(term)) => {
+                self.won.insert(term);
+                self.candidate = None;
+            }
+            // Rivals need not share a term: in Paxos, each ballot belongs to one node.
             (node, Transition::Candidate(term)) => {
-                let rivals = self.candidates.entry(term).or_default();
-                let is_second = rivals.insert(node.to_owned()) && rivals.len() == 2;
-                self.contested += u64::from(is_second && self.won.first().is_some_and(|&it| it < term));
+                self.has_candidates = true;
+                if self.won.last().is_some_and(|&it| it < term) {
+                    let (first, has_rival) = self.candidate.get_or_insert((node.to_owned(), false));
+                    let is_second = first != node && !std::mem::replace(has_rival, true);
+                    self.contested += u64::from(is_second);
+                }
             }
             (_, Transition::Truncated) => self.truncations += 1,
             _ => {}
@@ -79,9 +87,25 @@ impl Trace {
 
     /// It is read twice, so it can't be a pipe.
     pub(crate) fn of_file(file: &File, name: String) -> anyhow::Result<Trace> {
+        Trace::of_lines(name, |take| each_line(file, take))
+    }
+
+    /// That of a simulated run.
+    pub(crate) fn of_text(text: &str) -> anyhow::Result<Trace> {
+        Trace::of_lines(RunFile::Trace.name().into(), |take| {
+            let _ = (1..).zip(text.split_inclusive('\n')).all(|it| take(it.0, it.1.as_bytes()));
+            Ok(())
+        })
+    }
+
+    /// `each_line` gives the lines with their numbers to a function, while that returns true.
+    fn of_lines(
+        name: String,
+        each_line: impl Fn(&mut dyn FnMut(u64, &[u8]) -> bool) -> io::Result<()>,
+    ) -> anyhow::Result<Trace> {
         let (mut checker, mut counts) = (Checker::default(), BTreeMap::<String, Counts>::new());
         let cannot = || format!("can't read `{name}`");
-        let check = |_, line: &[u8]| {
+        let mut check = |_, line: &[u8]| {
             checker.line(line);
             if let Some(transition) = checker.transition() {
                 counts
@@ -91,13 +115,13 @@ impl Trace {
             }
             true
         };
-        each_line(file, check).with_context(cannot)?;
+        each_line(&mut check).with_context(cannot)?;
         let report = checker.report();
         let wanted = BTreeSet::from_iter(report.violations.iter().flat_map(|it| it.lines.clone()));
         // By a wanted line: the times of the clock's lines before and after it.
         let (mut quotes, mut before, mut after) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
         let mut now = None;
-        let quote = |number, line: &[u8]| {
+        let mut quote = |number, line: &[u8]| {
             if let Some(time) = time_in(line) {
                 now = Some(time);
                 after.extend(Vec::from_iter(
@@ -109,7 +133,7 @@ impl Trace {
             }
             after.len() < wanted.len()
         };
-        each_line(file, quote).with_context(cannot)?;
+        each_line(&mut quote).with_context(cannot)?;
         let site = |it: &Violation| {
             let line = it.lines.last().copied().unwrap_or_default();
             let alike = Vec::from_iter(checker.broken().filter(|broken| broken.0 == it.invariant));
@@ -141,7 +165,7 @@ impl Trace {
             may_mix_groups: checker.may_mix_groups(),
             traced: Traced {
                 elections: sum(|it| (it.won.len() as u64).checked_sub(1)),
-                contested_elections: sum(|it| (!it.candidates.is_empty()).then_some(it.contested)),
+                contested_elections: sum(|it| it.has_candidates.then_some(it.contested)),
                 truncations: checker
                     .shows_truncations()
                     .then(|| sum(|it| Some(it.truncations)).unwrap_or(0)),

@@ -11,6 +11,8 @@
 pub(crate) mod calibrate;
 pub(crate) mod driver;
 #[cfg(target_os = "linux")]
+pub(crate) mod host;
+#[cfg(target_os = "linux")]
 pub(crate) mod hunt;
 #[cfg(target_os = "linux")]
 pub(crate) mod node_search;

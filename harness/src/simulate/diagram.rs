@@ -2,10 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use partita_simulator::{EventKind, TraceEvent};
+use partita_simulator::{EventKind, Recorded, TraceEvent};
 use partita_stored_run::diagram::{Arrow, Diagram, Mark, MarkKind, State, StateKind};
-
-use super::SimulatedRun;
 
 /// A diagram shows at most this many messages: the last ones before the violation.
 const ARROWS_MAX: usize = 90;
@@ -27,14 +25,13 @@ pub(crate) fn text(events: &[TraceEvent]) -> String {
         .collect()
 }
 
-/// The diagram of the end of a run.
-pub(crate) fn diagram(protocol: &str, run: &SimulatedRun) -> Diagram {
-    let recorded = &run.recorded;
+/// The diagram of the end of a run. A message without one of `message_kinds` is named by its first word.
+pub(crate) fn diagram(protocol: &str, recorded: &Recorded, message_kinds: &BTreeMap<u64, &str>) -> Diagram {
     let events = until_violation(&recorded.events);
     let mut builder = Builder::default();
     events
         .iter()
-        .for_each(|event| builder.take(event, &run.message_kinds));
+        .for_each(|event| builder.take(event, message_kinds));
     let mut diagram = builder.diagram;
     diagram
         .arrows
@@ -98,6 +95,7 @@ impl Builder {
                         word: message_kinds
                             .get(message)
                             .copied()
+                            .or(text.split_whitespace().next())
                             .unwrap_or("Message")
                             .to_owned(),
                         label: text.clone(),
@@ -135,6 +133,7 @@ impl Builder {
             EventKind::Applied { index } => (MarkKind::Applied, format!("applies {index}")),
             EventKind::Violated { property, text } => (MarkKind::Violation, format!("{property}: {text}")),
             EventKind::FaultSkipped { .. }
+            | EventKind::Logged { .. }
             | EventKind::Lost { .. }
             | EventKind::Wrote { .. }
             | EventKind::Compacted { .. }
@@ -189,7 +188,7 @@ mod tests {
             let run = simulation
                 .replay(&simulation.scenario(1, options).unwrap(), true)
                 .unwrap();
-            let arrows = diagram(protocol.name(), &run).arrows;
+            let arrows = run.diagram(protocol.name()).arrows;
             assert!(
                 arrows.iter().any(|arrow| arrow.word != arrows[0].word),
                 "{arrows:?}"

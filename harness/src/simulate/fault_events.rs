@@ -47,19 +47,20 @@ fn names(nodes: &[NodeId]) -> Vec<String> {
 /// What a fault does, beyond its name and its nodes.
 fn details(fault: &Fault) -> String {
     match fault {
-        Fault::Partition { one, other, one_way } => {
+        Fault::Partition { one, other, one_way } | Fault::Hold { one, other, one_way } => {
             let sign = if *one_way { ">" } else { "|" };
             format!("{} {sign} {}", names(one).join(", "), names(other).join(", "))
         }
         Fault::Clock { percent, .. } => format!("{percent} % of the right speed"),
         Fault::ClockJump { by_ms, .. } => format!("by {by_ms} ms"),
+        Fault::Loss(percent) | Fault::Duplicate(percent) | Fault::Reorder(percent) => format!("{percent} % of the messages"),
         _ => String::new(),
     }
 }
 
 /// The links that it cuts.
 fn cut(fault: &Fault) -> Vec<DirectedLink> {
-    let Fault::Partition { one, other, one_way } = fault else {
+    let (Fault::Partition { one, other, one_way } | Fault::Hold { one, other, one_way }) = fault else {
         return Vec::new();
     };
     let link = |from: &NodeId, to: &NodeId| DirectedLink {
@@ -85,6 +86,10 @@ fn effect(fault: &Fault) -> FaultEffect {
         Fault::RemoveMember(_) => "removed from the cluster",
         Fault::Transfer(_) => "asked to take over the leadership",
         Fault::Snapshot(_) => "told to take a snapshot",
+        Fault::Stop(_) => "stopped",
+        Fault::AddLearner(_) => "added as a learner",
+        Fault::Demote(_) => "made a learner",
+        Fault::Hold { .. } | Fault::Loss(_) | Fault::Duplicate(_) | Fault::Reorder(_) | Fault::Rest |
         Fault::Partition { .. } | Fault::Storm | Fault::Clock { .. } | Fault::ClockJump { .. } => "",
     };
     let (ahead_ns, drift_ppm) = match fault {

@@ -51,6 +51,13 @@ pub(crate) struct SimulatedRun {
     pub(crate) is_undecided: bool,
 }
 
+impl SimulatedRun {
+    /// The diagram of its end.
+    pub(crate) fn diagram(&self, protocol: &str) -> partita_stored_run::diagram::Diagram {
+        diagram::diagram(protocol, &self.recorded, &self.message_kinds)
+    }
+}
+
 /// The simulator reports a failed assertion in a protocol as a violation, so the panic needs no message.
 pub(crate) fn silence_panics() {
     std::panic::set_hook(Box::new(|_| {}));

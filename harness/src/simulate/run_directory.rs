@@ -9,20 +9,21 @@ use anyhow::{Context, bail};
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Verdict};
 use partita_history::{Event, FaultEvent, History, OpEvent, Outcome, jsonl};
-use partita_simulator::{EventKind, Recorded, Scenario, TraceEvent, Violation};
+use partita_simulator::{EventKind, FaultRecord, Recorded, Scenario, TraceEvent, Violation};
+use partita_stored_run::diagram::Diagram;
 use partita_stored_run::evidence::Evidence;
 use partita_stored_run::{CheckResults, EndReason, FORMAT, Metric, RunFile, Summary};
 use partita_workloads::Workload;
 
 use super::scenario_file;
-use super::{SimulatedRun, diagram, fault_events, workload_adapter};
+use super::{SimulatedRun, fault_events, workload_adapter};
 use crate::os::files;
 use crate::registry::name_lookup;
 use crate::text::units::stamp;
 use crate::verdict;
 
 /// Virtual time begins here, so that the same run gives the same bytes.
-const TIME_ZERO: &str = "1970-01-01T00:00:00Z";
+pub(crate) const TIME_ZERO: &str = "1970-01-01T00:00:00Z";
 
 /// How often the unchanged state of an active node is repeated in `metrics.jsonl`, in nanoseconds.
 const METRIC_EVERY_NS: u64 = 10_000_000;
@@ -93,23 +94,8 @@ impl RunDirectory {
         command: String,
     ) -> anyhow::Result<PathBuf> {
         let (path, recorded) = (std::path::absolute(&self.path)?, &run.recorded);
-        let events = events(run);
-        let (mut lines, mut fault_lines) = (Vec::new(), Vec::new());
-        for event in &events {
-            jsonl::write(&mut lines, event)?;
-            if matches!(event, Event::Fault(_)) {
-                jsonl::write(&mut fault_lines, event)?;
-            }
-        }
-        RunFile::History.write(&path, lines)?;
-        RunFile::Faults.write(&path, fault_lines)?;
-        RunFile::Metrics.write(&path, metrics(recorded)?)?;
-        RunFile::Messages.write_json(&path, &diagram::diagram(&scenario.protocol, run))?;
-        RunFile::Scenario.write(&path, scenario_file::text(scenario)?)?;
-        for (node, log) in logs(&recorded.events) {
-            fs::create_dir_all(partita_stored_run::node_directory(&path, &node))?;
-            files::save(&partita_stored_run::node_log(&path, &node), log)?;
-        }
+        let (events, diagram) = (events(&run.operations, &run.faults), run.diagram(&scenario.protocol));
+        write_records(&path, scenario, recorded, &events, &diagram)?;
         let history = History::from_events(events).context("the history of a simulated run")?;
         let (results, findings) = check(recorded, &history, workload)?;
         let summary = Summary {
@@ -131,18 +117,52 @@ impl RunDirectory {
         partita_stored_run::write_findings(&path, &findings)?;
         let stored = partita_stored_run::load_judged(&path, summary, history)?;
         let report = partita_reports::Report::new(&stored, &findings).write_and_pack(|| ())?;
+        self.point_latest()?;
+        Ok(report)
+    }
+
+    pub(crate) fn point_latest(&self) -> anyhow::Result<()> {
         if self.is_latest() {
-            files::point_latest(&self.runs, &path)
+            files::point_latest(&self.runs, &std::path::absolute(&self.path)?)
                 .with_context(|| format!("can't create `{}/latest`", self.runs.display()))?;
         }
-        Ok(report)
+        Ok(())
     }
 }
 
+/// Writes what every simulated run has recorded into its directory.
+pub(crate) fn write_records(
+    path: &Path,
+    scenario: &Scenario,
+    recorded: &Recorded,
+    events: &[Event],
+    diagram: &Diagram,
+) -> anyhow::Result<()> {
+    let (mut lines, mut fault_lines) = (Vec::new(), Vec::new());
+    for event in events {
+        jsonl::write(&mut lines, event)?;
+        if matches!(event, Event::Fault(_)) {
+            jsonl::write(&mut fault_lines, event)?;
+        }
+    }
+    RunFile::History.write(path, lines)?;
+    RunFile::Faults.write(path, fault_lines)?;
+    RunFile::Metrics.write(path, metrics(recorded)?)?;
+    if !diagram.lanes.is_empty() {
+        RunFile::Messages.write_json(path, diagram)?;
+    }
+    RunFile::Scenario.write(path, scenario_file::text(scenario)?)?;
+    for (node, log) in logs(&recorded.events) {
+        fs::create_dir_all(partita_stored_run::node_directory(path, &node))?;
+        files::save(&partita_stored_run::node_log(path, &node), log)?;
+    }
+    Ok(())
+}
+
 /// Operations and faults as one history, numbered in the order of their times.
-fn events(run: &SimulatedRun) -> Vec<Event> {
-    let operations = run.operations.iter().map(|it| (it.time, Event::Op(it.clone())));
-    let faults = run.faults.iter().map(fault_events::event);
+pub(crate) fn events(operations: &[OpEvent], faults: &[FaultRecord]) -> Vec<Event> {
+    let operations = operations.iter().map(|it| (it.time, Event::Op(it.clone())));
+    let faults = faults.iter().map(fault_events::event);
     let mut events: Vec<_> = operations
         .chain(faults.map(|it| (it.time, Event::Fault(it))))
         .collect();

@@ -88,6 +88,9 @@ pub(crate) struct Case {
     pub(crate) first: u64,
     pub(crate) last: u64,
     pub(crate) workload: String,
+    /// Whether the simulator has found it in a host. Its plan is then a scenario, and its tries are seeds.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_simulated: bool,
     pub(crate) story: String,
     /// Those of the shrunk test case, if it is one.
     pub(crate) steps: Vec<String>,
@@ -114,6 +117,7 @@ impl Case {
                 || it.signature.family == signature::LOST_OR_STALE
                 || former.as_ref() == Some(&it.signature))
                 && it.is_proved() >= self.is_proved()
+                && it.is_simulated == self.is_simulated
         };
         cases
             .iter()
@@ -180,7 +184,7 @@ impl Case {
         self.anomalies.extend(new);
     }
 
-    fn add_followed(&mut self, others: &[Case]) {
+    pub(crate) fn add_followed(&mut self, others: &[Case]) {
         for other in others.iter().filter(|it| it.recent > 0) {
             match self
                 .followed

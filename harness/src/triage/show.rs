@@ -97,12 +97,12 @@ impl Case {
             Shrank::Partly => had,
             Shrank::NotRepeated => format!("{had}, and did not repeat"),
         };
-        printable(&format!(
-            "{}{harm}, in workload {}: {trigger}",
-            self.name(),
-            crate::registry::name_lookup::spelling("workloads", &self.workload)
-        ))
-        .into_owned()
+        let workload = crate::registry::name_lookup::spelling("workloads", &self.workload);
+        let place = match self.is_simulated {
+            true => "simulation".into(),
+            false => format!("workload {workload}"),
+        };
+        printable(&format!("{}{harm}, in {place}: {trigger}", self.name())).into_owned()
     }
 
     /// A line with its time and its nodes, and one for each violation that has followed it.
@@ -178,6 +178,10 @@ impl Case {
         let Tries {
             hits, runs, misses, ..
         } = self.all_tries();
+        if self.is_simulated {
+            let (misses, runs) = (counted(misses, "seed"), counted(runs, "seed"));
+            return format!("{misses} have missed it since, and it used to come in {hits} of {runs}");
+        }
         let since = match misses {
             0 => "no try of its plan has come to a result since".into(),
             _ => format!("its plan has missed it {} since", counted(misses, "time")),
@@ -205,6 +209,13 @@ impl Case {
     fn rate(&self) -> String {
         let Tries { hits, runs, .. } = self.all_tries();
         match self.repeated {
+            _ if self.is_simulated && self.repeats() => {
+                format!("it repeats exactly, and came in {hits} of {}", counted(runs, "seed"))
+            }
+            _ if self.is_simulated => format!(
+                "the host did not repeat its run, which is kept as it went; it came in {hits} of {}",
+                counted(runs, "seed")
+            ),
             None if runs > 0 => format!("its plan showed it in {hits} of {}", counted(runs, "run")),
             Some((hits, runs)) => format!("this command showed it in {hits} of {}", counted(runs, "run")),
             None if self.repeats() => "it was not measured how often this command shows it".into(),
@@ -252,6 +263,10 @@ impl Listing<'_> {
     }
 
     fn command_in(&self, directory: &Path, case: &Case) -> Option<String> {
+        if case.is_simulated {
+            let run = directory.join(&case.run).display().to_string();
+            return case.has_run().then(|| command(&["replay".into(), run]));
+        }
         let plan = match case.has_run() {
             true => case.run.join(&case.plan),
             false => Some(case.plan_without_run()).filter(|it| self.directory.join(it).is_file())?,

@@ -64,6 +64,12 @@ pub struct Exit(
     pub(super) i32,
 );
 
+impl From<std::process::ExitStatus> for Exit {
+    fn from(status: std::process::ExitStatus) -> Exit {
+        Exit(std::os::unix::process::ExitStatusExt::into_raw(status))
+    }
+}
+
 impl Exit {
     /// From an exit code as shells and container engines give it: 128 and the signal, if one ended the process.
     pub(crate) fn of_code(code: i32) -> Exit {

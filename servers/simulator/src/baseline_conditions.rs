@@ -39,6 +39,10 @@ pub(crate) struct Conditions {
     /// How long a run continues after the cluster has recovered: earlier damage may show only once lagging nodes have
     /// caught up.
     pub(crate) settling: Time,
+    /// Whether no tick is lost, as leases assume.
+    pub(crate) keeps_time: bool,
+    /// Whether each random draw depends only on its place and its time.
+    pub(crate) draws_locally: bool,
 }
 
 /// How unreliable the network is.
@@ -50,6 +54,10 @@ pub(crate) struct Unreliability {
     pub(crate) slow: f64,
     /// The longest delay of a slow message.
     pub(crate) slowest: Time,
+    /// The probability of a loss after the faults are healed.
+    pub(crate) calm_loss: f64,
+    /// Whether only slow messages and copies are overtaken by others, as on a connection.
+    pub(crate) keeps_order: bool,
 }
 
 /// How clients behave.
@@ -77,6 +85,8 @@ impl Conditions {
             double: 0.002,
             slow: 0.01,
             slowest: 200 * MILLISECOND,
+            calm_loss: 0.001,
+            keeps_order: false,
         },
         behaviour: ClientBehaviour {
             timeout: 300 * MILLISECOND,
@@ -85,6 +95,8 @@ impl Conditions {
             burst: None,
         },
         settling: 500 * MILLISECOND,
+        keeps_time: false,
+        draws_locally: false,
     };
 
     /// Stored scenarios replay only as long as these numbers, and the clients' random draws, stay the same.
@@ -100,6 +112,7 @@ impl Conditions {
                 double: 0.02,
                 slow: 0.04,
                 slowest: 2 * election,
+                ..Conditions::USUAL.unreliability
             },
             behaviour: ClientBehaviour {
                 timeout: election * 6 / 10,
@@ -108,6 +121,29 @@ impl Conditions {
                 burst: Some(election * 3 / 10),
             },
             settling: election,
+            ..Conditions::USUAL
+        }
+    }
+
+    /// For a user's host. All that goes wrong on its network is a fault of the schedule, so that shrinking can say what a bug needs.
+    pub(crate) fn for_host(stress: Stress, clients: usize) -> Conditions {
+        let (stressed, election) = (Conditions::under(stress, clients), stress.election());
+        Conditions {
+            heartbeat_ticks: (stress.ticks() / 4).max(1),
+            unreliability: Unreliability {
+                loss: 0.0,
+                double: 0.0,
+                slow: 0.0,
+                slowest: 4 * election,
+                calm_loss: 0.0,
+                keeps_order: true,
+            },
+            behaviour: ClientBehaviour {
+                burst: Some(election / 2),
+                ..stressed.behaviour
+            },
+            draws_locally: true,
+            ..stressed
         }
     }
 }

@@ -1,7 +1,6 @@
 //! The events of the simulation loop.
 
 use std::fmt;
-use std::sync::Arc;
 
 use partita_protocols::store::{self, Answer};
 use partita_protocols::{Administration, Decode, NodeId, Proposal, Query, RequestId, WriteId};
@@ -9,12 +8,12 @@ use partita_protocols::{Administration, Decode, NodeId, Proposal, Query, Request
 use crate::event_queue::{Queue, Time};
 use crate::trace::shortened;
 
-/// An event of the simulation loop.
+/// An event of the simulation loop. `M` is a message of the host, and `O` an event of its own.
 #[derive(Debug)]
-pub(crate) enum Event<M> {
+pub(crate) enum Event<M, O> {
     Node {
         node: NodeId,
-        event: NodeEvent<M>,
+        event: NodeEvent<M, O>,
     },
     /// A client is ready for its next request.
     ClientNext(usize),
@@ -30,6 +29,8 @@ pub(crate) enum Event<M> {
     NextFault,
     /// A node that was removed is stopped.
     Retire(NodeId),
+    /// A node that has ended as designed is started again.
+    Restart(NodeId),
     /// All faults are healed.
     Healed,
     /// The run is over.
@@ -38,7 +39,7 @@ pub(crate) enum Event<M> {
 
 /// An event at one node.
 #[derive(Clone, Debug)]
-pub(crate) enum NodeEvent<M> {
+pub(crate) enum NodeEvent<M, O> {
     Tick {
         incarnation: u64,
     },
@@ -63,11 +64,10 @@ pub(crate) enum NodeEvent<M> {
         incarnation: u64,
     },
     Request(Request),
-    /// A snapshot of the store is ready.
-    Copied {
+    /// An event that the host has scheduled for itself.
+    Own {
         incarnation: u64,
-        index: u64,
-        state: Arc<[u8]>,
+        event: O,
     },
 }
 
@@ -79,6 +79,12 @@ pub(crate) enum Request {
     Administer {
         request: RequestId,
         what: Administration,
+    },
+    /// Make this node a learner, which is a voter or else no member. The built-in protocols have no such request.
+    MakeLearner {
+        request: RequestId,
+        node: NodeId,
+        is_voter: bool,
     },
 }
 
@@ -94,6 +100,7 @@ impl Request {
                 }
             }
             Request::Administer { what, .. } => what.to_string(),
+            Request::MakeLearner { node, .. } => format!("make {node} a learner"),
         }
     }
 }
@@ -122,9 +129,9 @@ impl fmt::Display for Outcome {
     }
 }
 
-impl<M> Queue<Event<M>> {
+impl<M, O> Queue<Event<M, O>> {
     /// Schedules an event at a node.
-    pub(crate) fn at(&mut self, delay: Time, node: NodeId, event: NodeEvent<M>) {
+    pub(crate) fn at(&mut self, delay: Time, node: NodeId, event: NodeEvent<M, O>) {
         self.after(delay, Event::Node { node, event });
     }
 }

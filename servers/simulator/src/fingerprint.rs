@@ -95,6 +95,10 @@ impl Fingerprint {
         self.take(tag, number);
     }
 
+    pub(crate) fn numbers(&mut self, numbers: &[u64]) {
+        numbers.iter().for_each(|&it| self.mix(it));
+    }
+
     /// Any other event.
     pub(crate) fn text(&mut self, text: &str) {
         self.bytes.extend_from_slice(text.as_bytes());

@@ -4,6 +4,7 @@
 //! [`simulate`] runs a cluster with clients and faults until the time is over or a property is violated. The same seed
 //! gives the same run, as its fingerprint ([`Report::trace`]) shows. After the faults are healed the cluster must serve
 //! clients again; that is the property "progress". To test a protocol of your own, start with [`find_failure_guided`].
+//! [`simulate_host`] runs the same simulator on the nodes of another program.
 //!
 //! Each module uses only those above it:
 //!
@@ -17,7 +18,7 @@
 //! | [`invariants`] | what must hold after every step |
 //! | `load` | the [`Load`] of clients; [`Lists`] and [`Registers`] are built in |
 //! | `random_faults` | draws faults, at random times or after steps |
-//! | `cluster` | nodes with their disks and clocks, and the network |
+//! | `cluster`, `host` | the clocks, the network and the timing of writes; and what holds the nodes, in this process or behind a [`Pipe`] |
 //! | `simulation` | the loop, with clients, the operator, fault injection, and a [`FaultRecord`] for each phase of a fault |
 //! | `scenario`, `minimize`, `seed_search` | a stored [`Scenario`], how to [`minimize()`] it, and [`find_failure`] |
 //! | `registry` | the built-in protocols: [`Simulator`], [`simulate_for_report`] |
@@ -31,6 +32,7 @@ mod cluster;
 mod event;
 mod event_queue;
 mod fingerprint;
+mod host;
 pub mod invariants;
 mod load;
 mod minimize;
@@ -46,6 +48,7 @@ mod simulation;
 mod trace;
 
 pub use baseline_conditions::Stress;
+pub use host::piped::{Call, CallOutcome, Pipe};
 pub use invariants::{Invariant, Observed};
 pub use load::{ClientEvent, ClientEventKind, ClientRequest, ClientResponse, Lists, Load, Registers};
 pub use minimize::{Run, minimize};
@@ -53,7 +56,9 @@ pub use options::Options;
 pub use registry::{Simulator, simulate_for_report};
 pub use replay_real_steps::{Repeat, repeat};
 pub use run_result::{Counts, Report, Violation};
-pub use scenario::Scenario;
+pub use scenario::{HostScenario, Scenario};
 pub use seed_search::{Failure, find_failure, find_failure_guided};
-pub use simulation::{FaultRecord, Overrides, Phase, Recorded, simulate, simulate_with};
+pub use simulation::{
+    FaultRecord, HostRun, HostSettings, Overrides, Phase, Recorded, simulate, simulate_host, simulate_with,
+};
 pub use trace::{EventKind, TraceEvent};

@@ -29,6 +29,9 @@ const BEGINNINGS: u64 = 6;
 /// The seeds to try for another starting point.
 const OTHER_SEEDS_TRIED: u64 = 100;
 
+/// The seeds to try for each candidate of a user's host, whose runs cost more. Its draws are local, so most of a run stays as it was.
+const HOST_SEEDS_TRIED: u64 = 2;
+
 /// Runs one seed. The caller supplies it, because it may have a load of its own.
 pub type Run<'a, E> = dyn Fn(u64, &Options, Overrides) -> Result<Recorded, E> + 'a;
 
@@ -57,6 +60,10 @@ pub fn minimize<E>(
         runs_left: runs_max,
         run,
     };
+    if scenario.host.is_some() {
+        search.shrink_hosted()?;
+        return Ok(Some((search.best, search.violation)));
+    }
     let mut kept: Option<(Scenario, Violation)> = None;
     let mut to_spend = runs_max;
     while to_spend > 0 {
@@ -107,6 +114,42 @@ impl<E> Search<'_, E> {
         self.reduce()?;
         if self.fix_turns()? {
             self.reduce()?;
+        }
+        Ok(())
+    }
+
+    /// Fixes the requests first, so that the faults can go one by one without any change to the load.
+    fn shrink_hosted(&mut self) -> Result<(), E> {
+        let turns = self.best.turns.clone().unwrap_or_else(|| self.turns.clone());
+        self.try_change(|it| it.turns = Some(turns))?;
+        loop {
+            let before = (self.best.options.faulty_ms, self.size());
+            self.end_earlier()?;
+            self.leave_out(|scenario| &mut scenario.schedule.0)?;
+            if self.best.turns.is_some() {
+                self.leave_out(|scenario| scenario.turns.get_or_insert_default())?;
+            }
+            self.fewer(|options| &mut options.nodes, 1)?;
+            if (self.best.options.faulty_ms, self.size()) == before || self.runs_left == 0 {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Heals all faults right after the violation, or as early as it still comes.
+    fn end_earlier(&mut self) -> Result<(), E> {
+        let end_at = |scenario: &mut Scenario, ms: u64| {
+            scenario.options.faulty_ms = ms.min(scenario.options.faulty_ms);
+            scenario.schedule.0.retain(|it| it.at_us < ms * 1_000);
+            (scenario.turns.iter_mut()).for_each(|turns| turns.retain(|it| it.at_us < ms * 1_000));
+        };
+        let after_violation = self.violation.time_us / 1_000 + 2;
+        self.try_change(|it| end_at(it, after_violation))?;
+        let mut step = self.best.options.faulty_ms / 2;
+        while step >= AFTERWARDS_MS / 4 {
+            let earlier = self.best.options.faulty_ms.saturating_sub(step);
+            self.try_change(|it| end_at(it, earlier))?;
+            step /= 2;
         }
         Ok(())
     }
@@ -249,7 +292,9 @@ impl<E> Search<'_, E> {
 
     fn seeds_tried(&self) -> u64 {
         let turns = self.best.turns.as_ref();
-        if turns.is_some_and(|turns| turns.len() <= FEW_OPERATIONS) {
+        if self.best.host.is_some() {
+            HOST_SEEDS_TRIED
+        } else if turns.is_some_and(|turns| turns.len() <= FEW_OPERATIONS) {
             FEW_SEEDS_TRIED
         } else {
             SEEDS_TRIED

@@ -3,11 +3,13 @@
 
 use partita_protocols::config::CLOCK_DRIFT_PERCENT_MAX;
 use partita_protocols::{Defect, Random};
-use rand::{RngExt, SeedableRng};
+use rand::RngExt;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::baseline_conditions::Stress;
 use crate::event_queue::MILLISECOND;
+use crate::host::effect::NODES_MAX;
+use crate::random_faults::stream;
 
 /// The sizes, durations and settings of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -85,15 +87,42 @@ const ELECTIONS: u64 = 30;
 /// The writes and reads that show progress. More would take up much of such a short run.
 const CALM_OPERATIONS: u64 = 3;
 
+/// For a user's host: the election timeouts in ticks, and the numbers of founding voters.
+const HOST_ELECTION_TICKS: [u16; 3] = [5, 5, 10];
+const HOST_VOTERS: [usize; 12] = [1, 2, 3, 3, 3, 3, 3, 3, 3, 4, 5, 5];
+const HOST_SPARES: usize = 3;
+
 impl Options {
+    /// The most nodes that can found the cluster of a user's host.
+    pub const HOST_VOTERS_MAX: usize = 5;
+
+    /// The options of this seed for a user's host, whose cluster needs so many founding `voters`.
+    pub fn for_host(seed: u64, voters: std::ops::RangeInclusive<usize>) -> Options {
+        let mut random = stream(seed, 10);
+        let stress = Stress {
+            election_ticks: one_of(&mut random, &HOST_ELECTION_TICKS),
+            loss_percent: 0,
+        };
+        let nodes = one_of(&mut random, &HOST_VOTERS)
+            .max(*voters.start())
+            .min(*voters.end());
+        Options {
+            nodes,
+            spares: HOST_SPARES.min(NODES_MAX.saturating_sub(nodes)),
+            clients: one_of(&mut random, &[2, 3, 4]),
+            faulty_ms: ELECTIONS * stress.election() / MILLISECOND,
+            stress: Some(stress),
+            ..Options::default()
+        }
+    }
+
     /// The options for a guided run of this seed: a short one under [`Stress`], whose faults hit nodes right after they
     /// did something. Such runs find most bugs several times sooner than usual ones.
     ///
     /// The numbers of nodes, clients and entries between snapshots are drawn, and are at most those of `self`.
     #[must_use]
     pub fn guided(&self, seed: u64) -> Options {
-        let mut random = Random::seed_from_u64(seed);
-        random.set_stream(10);
+        let mut random = stream(seed, 10);
         let stress = Stress {
             election_ticks: one_of(&mut random, &ELECTION_TICKS),
             loss_percent: one_of(&mut random, &LOSS_PERCENT),

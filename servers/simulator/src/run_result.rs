@@ -31,6 +31,17 @@ pub struct Violation {
 }
 
 impl Violation {
+    /// The property that the cluster serves again after the faults.
+    pub const PROGRESS: &str = "progress";
+    /// The property that each member of a host reaches the leader's position while clients rest.
+    pub const CATCHING_UP: &str = "catching up";
+    /// The property that nodes don't answer each other without end.
+    pub const BOUNDED_TRAFFIC: &str = "bounded traffic";
+    /// In place of a property: the [`Pipe`](crate::Pipe) to a host has failed.
+    pub const PIPE: &str = "pipe";
+    /// In place of a property: a host has written a line that is no effect.
+    pub const NONSENSE: &str = "nonsense";
+
     /// The simulation loop fills in the time.
     pub(crate) fn new(property: &'static str, node: Option<NodeId>, what: String) -> Violation {
         Violation {

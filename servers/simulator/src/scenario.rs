@@ -1,5 +1,7 @@
 //! A run as data, which can be stored and replayed.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 use crate::options::Options;
@@ -9,7 +11,7 @@ use crate::simulation::Overrides;
 /// Everything that determines a run. It replays identically on any machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Scenario {
-    /// The name of the protocol.
+    /// The name of the protocol, or of the definition that has the host.
     pub protocol: String,
     /// The seed of all random choices.
     pub seed: u64,
@@ -26,6 +28,18 @@ pub struct Scenario {
     /// See [`Overrides::independent_turns`].
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub independent_turns: bool,
+    /// Only for a user's host.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<HostScenario>,
+}
+
+/// What a [`Scenario`] says of a user's host.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostScenario {
+    /// The path of its definition, with the variant after a colon.
+    pub definition: String,
+    /// The value of each variable of that definition.
+    pub variables: BTreeMap<String, String>,
 }
 
 impl Scenario {
@@ -39,6 +53,7 @@ impl Scenario {
             schedule,
             turns: None,
             independent_turns: false,
+            host: None,
         }
     }
 

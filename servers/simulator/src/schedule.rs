@@ -67,6 +67,29 @@ pub enum Fault {
     Transfer(Option<NodeId>),
     /// The operator asks this node to take a snapshot.
     Snapshot(NodeId),
+    /// Like [`Fault::Partition`], but the messages arrive when the fault ends.
+    Hold {
+        /// The first group.
+        one: Vec<NodeId>,
+        /// The second group.
+        other: Vec<NodeId>,
+        /// Whether only messages from the first group to the second are held.
+        one_way: bool,
+    },
+    /// So many percent of the messages are lost.
+    Loss(u8),
+    /// So many percent of the messages come twice, the second time mostly late.
+    Duplicate(u8),
+    /// So many percent of the messages come late.
+    Reorder(u8),
+    /// The clients send nothing.
+    Rest,
+    /// Shuts a node of a host down cleanly. It restarts when the fault ends.
+    Stop(NodeId),
+    /// The operator asks to add this node of a host as a learner. It is started if necessary.
+    AddLearner(NodeId),
+    /// The operator asks to make this voter of a host a learner.
+    Demote(NodeId),
 }
 
 /// `kill n1, n2`, `partition n1 | n2, n3`.
@@ -78,12 +101,15 @@ impl fmt::Display for Fault {
         };
         f.write_str(self.name())?;
         match self {
-            Fault::Partition { one, other, one_way } => {
+            Fault::Partition { one, other, one_way } | Fault::Hold { one, other, one_way } => {
                 let sign = if *one_way { "cannot send to" } else { "|" };
                 write!(f, " {} {sign} {}", list(one), list(other))
             }
             Fault::Clock { node, percent } => write!(f, " {node} at {percent} %"),
             Fault::ClockJump { node, by_ms } => write!(f, " {node} by {by_ms:+} ms"),
+            Fault::Loss(percent) | Fault::Duplicate(percent) | Fault::Reorder(percent) => {
+                write!(f, " of {percent} % of the messages")
+            }
             _ if self.nodes().is_empty() => Ok(()),
             _ => write!(f, " {}", list(self.nodes())),
         }
@@ -108,14 +134,38 @@ impl Fault {
             Fault::RemoveMember(_) => "remove-member",
             Fault::Transfer(_) => "transfer",
             Fault::Snapshot(_) => "snapshot",
+            Fault::Hold { .. } => "hold",
+            Fault::Loss(_) => "loss",
+            Fault::Duplicate(_) => "duplicate",
+            Fault::Reorder(_) => "reorder",
+            Fault::Rest => "rest",
+            Fault::Stop(_) => "stop",
+            Fault::AddLearner(_) => "add-learner",
+            Fault::Demote(_) => "demote",
+        }
+    }
+
+    /// The name of the fault of real runs that includes it. Suppressions and `without_faults` go by that.
+    pub fn family(&self) -> &'static str {
+        match self {
+            Fault::CrashAtSync(_) => "kill",
+            Fault::AddMember(_) | Fault::RemoveMember(_) | Fault::AddLearner(_) => "membership",
+            _ => self.name(),
         }
     }
 
     /// The nodes that it hits; for a partition, the first group.
     pub fn nodes(&self) -> &[NodeId] {
         match self {
-            Fault::Crash(nodes) | Fault::Partition { one: nodes, .. } => nodes,
-            Fault::Storm | Fault::Transfer(None) => &[],
+            Fault::Crash(nodes) | Fault::Partition { one: nodes, .. } | Fault::Hold { one: nodes, .. } => {
+                nodes
+            }
+            Fault::Storm
+            | Fault::Transfer(None)
+            | Fault::Loss(_)
+            | Fault::Duplicate(_)
+            | Fault::Reorder(_)
+            | Fault::Rest => &[],
             Fault::CrashAtSync(node)
             | Fault::TornWrite(node)
             | Fault::Pause(node)
@@ -126,6 +176,9 @@ impl Fault {
             | Fault::AddMember(node)
             | Fault::RemoveMember(node)
             | Fault::Transfer(Some(node))
+            | Fault::Stop(node)
+            | Fault::AddLearner(node)
+            | Fault::Demote(node)
             | Fault::Snapshot(node) => std::slice::from_ref(node),
         }
     }
@@ -181,6 +234,19 @@ impl Timetable {
 
     pub(crate) fn extend(&mut self, entries: Vec<Entry>) {
         entries.into_iter().for_each(|entry| self.push(entry));
+    }
+
+    /// Ends those faults at this time that have begun before it, would last longer, and that `is_meant` chooses.
+    pub(crate) fn shorten(&mut self, until: Time, is_meant: impl Fn(&Fault) -> bool) {
+        let later = self.due.range((until + 1, 0, Edge::Begins)..);
+        for (end, number, edge) in Vec::from_iter(later.copied()) {
+            let entry = &mut self.schedule.0[number];
+            if edge == Edge::Ends && entry.at_us < until && is_meant(&entry.fault) {
+                entry.for_us = until - entry.at_us;
+                self.due.remove(&(end, number, edge));
+                self.due.insert((until, number, edge));
+            }
+        }
     }
 
     /// When the next fault begins or ends.

@@ -132,6 +132,11 @@ pub enum EventKind {
         /// The outcome as text.
         text: String,
     },
+    /// A node of a host wrote a line to its log.
+    Logged {
+        /// The line.
+        text: String,
+    },
     /// A property was violated.
     Violated {
         /// The name of the property.
@@ -174,6 +179,7 @@ impl fmt::Display for EventKind {
             EventKind::Healed => f.write_str("all faults are over"),
             EventKind::Asked { request, by, text } => write!(f, "{by} asks ?{request}: {text}"),
             EventKind::Ended { request, text } => write!(f, "?{request} ends: {text}"),
+            EventKind::Logged { text } => f.write_str(text),
             EventKind::Violated { property, text } => write!(f, "VIOLATED: {property}: {text}"),
         }
     }

@@ -27,6 +27,9 @@ pub struct Expected {
     pub is_definition: bool,
     /// Whether that definition also says how the workload's calls are made.
     pub has_users_client: bool,
+    /// Whether the nodes are those of a host in the simulator.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_simulated: bool,
     pub has_leader: bool,
     /// Whether there are several nodes with the same data.
     pub has_replicas: bool,

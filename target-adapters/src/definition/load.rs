@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry;
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
-use super::{DefinedTarget, parse};
+use super::{DefinedTarget, Host, parse};
 use crate::lock;
 
 /// The target that the file defines, in this variant. The file is read once, so that edits don't affect a running test.
@@ -32,6 +32,13 @@ pub(crate) fn target(path: &Path, variant: Option<&str>) -> Result<&'static Defi
     }
     let defined: &DefinedTarget = Box::leak(Box::new(DefinedTarget::new(definition)));
     Ok(lock(&READ).entry(key).or_insert(defined))
+}
+
+/// The host that the file defines in this variant, if it has one.
+pub(crate) fn host(path: &Path, variant: Option<&str>) -> Result<Option<Host>, String> {
+    let cannot = |error| format!("the definition `{}` can't be read: {error}", path.display());
+    let path = path.canonicalize().map_err(cannot)?;
+    parse::host::read(&path, &std::fs::read_to_string(&path).map_err(cannot)?, variant)
 }
 
 /// The target of the definition with this name and text, with these values for its variables.

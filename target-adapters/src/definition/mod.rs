@@ -66,7 +66,8 @@ use futures_util::future::OptionFuture;
 
 use self::administrator::DefinedAdministrator;
 use self::call_client::CallClient;
-pub(crate) use self::load::{states_nodes, target, with_variables};
+pub use self::parse::host::Host;
+pub(crate) use self::load::{host, states_nodes, target, with_variables};
 use self::multiplexed_program_client::{SharedClient, SharedProgram};
 use self::placeholders::NodeContext;
 use self::pointer_fit::PointerFit;

@@ -4,6 +4,7 @@ mod application;
 mod attached;
 mod clients;
 mod health_check;
+pub(super) mod host;
 mod nodes;
 mod ordered_map;
 mod placeholders;
@@ -21,7 +22,7 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use partita_history::{duration, object};
-use partita_target::Url;
+use partita_target::{Url, Variable};
 use reqwest::header::{HeaderName, HeaderValue};
 use toml::Spanned;
 
@@ -51,8 +52,26 @@ pub(super) fn read_with(
     variant: Option<&str>,
     chosen: &BTreeMap<String, String>,
 ) -> Result<Definition, String> {
+    let (mut source, tables, variants, variables) = tables(path, text, variant, chosen)?;
+    source.conventions = Conventions::of(&tables);
+    source.roles = source.roles(&tables)?;
+    source.protocols = source.protocols(&tables.client, &source.folder(&tables))?;
+    let source = source.with(&tables.variables);
+    let mut definition = source.definition(&tables, variants, variables)?;
+    source.check_clients_fit(&tables, &definition)?;
+    source.resolve_application(&tables, &mut definition)?;
+    Ok(definition)
+}
+
+/// The tables of this variant with these values, and the variants and the variables that the file has.
+fn tables<'a>(
+    path: &'a Path,
+    text: &'a str,
+    variant: Option<&str>,
+    chosen: &BTreeMap<String, String>,
+) -> Result<(Source<'a>, toml_schema::Definition, variants::Variants, Vec<Variable>), String> {
     let variables = Variables::new();
-    let mut source = Source {
+    let source = Source {
         path,
         text,
         variables,
@@ -73,14 +92,7 @@ pub(super) fn read_with(
     let variants = source.apply_variant(root.get_mut(), variant)?;
     let variables = source.choose_values(root.get_mut(), chosen)?;
     let tables = toml_schema::Definition::of(root).map_err(syntax)?;
-    source.conventions = Conventions::of(&tables);
-    source.roles = source.roles(&tables)?;
-    source.protocols = source.protocols(&tables.client, &source.folder(&tables))?;
-    let source = source.with(&tables.variables);
-    let mut definition = source.definition(&tables, variants, variables)?;
-    source.check_clients_fit(&tables, &definition)?;
-    source.resolve_application(&tables, &mut definition)?;
-    Ok(definition)
+    Ok((source, tables, variants, variables))
 }
 
 struct Source<'a> {
@@ -138,7 +150,7 @@ impl Source<'_> {
         &self,
         tables: &toml_schema::Definition,
         variants: variants::Variants,
-        variables: Vec<partita_target::Variable>,
+        variables: Vec<Variable>,
     ) -> Result<Definition, String> {
         let (name, node) = (self.name(tables)?, &tables.node);
         let folder = self.folder(tables);

@@ -58,6 +58,7 @@ pub(super) struct Definition {
     pub(super) role: BTreeMap<Spanned<String>, Role>,
     #[serde(default)]
     pub(super) node: Node,
+    pub(super) host: Option<Host>,
     #[serde(default)]
     pub(super) attach: BTreeMap<String, Spanned<String>>,
     #[serde(default)]
@@ -163,6 +164,13 @@ pub(super) struct Node {
     pub(super) diagnostics: Option<Command>,
     pub(super) stop: Option<Spanned<String>>,
     pub(super) user: Option<Text>,
+}
+
+/// The program that holds all nodes in a simulation.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Host {
+    pub(super) command: Command,
 }
 
 /// The commands of a fault.

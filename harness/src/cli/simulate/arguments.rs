@@ -17,10 +17,12 @@ use crate::search::tally::Tally;
 use crate::simulate::Simulation;
 use crate::text::units;
 
+const SEEDS: u64 = 1_000;
+
 /// Arguments of `simulate`.
 #[derive(clap::Args)]
 pub(in crate::cli) struct Arguments {
-    /// Protocol to simulate, or `maelstrom` for a node of your own
+    /// A built-in protocol, the path of a definition with a [host], or `maelstrom` for a node of your own
     pub(super) protocol: String,
     /// For `maelstrom`: the program of your node
     #[arg(long, value_name = "FILE", conflicts_with_all = [
@@ -30,9 +32,15 @@ pub(in crate::cli) struct Arguments {
     /// For `maelstrom`: options of `partita run`, such as --nemesis standard,kill
     #[arg(last = true, value_name = "RUN_OPTIONS", requires = "binary")]
     pub(super) run_options: Vec<String>,
-    /// Number of seeds
-    #[arg(long, default_value_t = 1_000, conflicts_with_all = ["seed", "scenario"])]
-    pub(super) seeds: u64,
+    /// For a definition: a value for one of its variables [default: each seed draws them]
+    #[arg(long = "variable", value_name = "NAME=VALUE")]
+    pub(super) variables: Vec<String>,
+    /// For a definition: how long to shrink each new finding [default: 20s]
+    #[arg(long, value_name = "TIME", value_parser = units::duration)]
+    pub(super) shrink_time: Option<Duration>,
+    /// Number of seeds [default: 1000; for a definition, as many as a --time-budget allows]
+    #[arg(long, conflicts_with_all = ["seed", "scenario"])]
+    seeds: Option<u64>,
     /// First seed
     #[arg(long, default_value_t = 0)]
     pub(super) first: u64,
@@ -128,6 +136,7 @@ impl Arguments {
             self.binary.is_none(),
             "--binary is for `partita simulate maelstrom`, on Linux"
         );
+        self.refuse_options_of_hosts()?;
         let simulation = Simulation::new(&self.protocol, self.workload.as_deref())?;
         let default = simulation.options(self.defect.as_deref())?;
         let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX / 2_000);
@@ -149,10 +158,24 @@ impl Arguments {
         Ok((simulation, options))
     }
 
+    pub(super) fn refuse_options_of_hosts(&self) -> anyhow::Result<()> {
+        ensure!(
+            self.variables.is_empty() && self.shrink_time.is_none(),
+            "--variable and --shrink-time are for a definition with a [host]"
+        );
+        Ok(())
+    }
+
+    /// How many seeds to run; `None` if only the time ends the search.
+    fn count(&self) -> Option<u64> {
+        let is_timed = self.time_limit.is_some() && partita_targets::is_definition(&self.protocol);
+        self.seed.map(|_| 1).or(self.seeds).or((!is_timed).then_some(SEEDS))
+    }
+
     /// The seeds, and when to stop.
     pub(super) fn all_seeds(&self) -> std::ops::Range<u64> {
-        let (first, count) = self.seed.map_or((self.first, self.seeds), |seed| (seed, 1));
-        first..first.saturating_add(count)
+        let first = self.seed.unwrap_or(self.first);
+        first..first.saturating_add(self.count().unwrap_or(u64::MAX))
     }
 
     pub(super) fn driver<'a>(&self, is_interrupted: &'a (dyn Fn() -> bool + Sync)) -> Driver<'a> {
@@ -167,12 +190,12 @@ impl Arguments {
     /// Says now and then how many seeds have run, and how many have failed.
     pub(super) fn progress(&self) -> impl FnMut(&Tally) {
         let every = Duration::from_secs(if std::io::stderr().is_terminal() { 1 } else { 10 });
-        let (mut printed, count) = (Instant::now(), self.seed.map_or(self.seeds, |_| 1));
+        let (mut printed, count) = (Instant::now(), String::from_iter(self.count().map(|it| format!(" of {it}"))));
         move |tally| {
             if !self.quiet && printed.elapsed() >= every {
                 printed = Instant::now();
                 say(&format!(
-                    "{} of {count} seeds, {}",
+                    "{}{count} seeds, {}",
                     tally.finished,
                     units::counted(tally.violated, "violation")
                 ));
@@ -183,15 +206,12 @@ impl Arguments {
     /// A line with the options that continue a search, if that has ended early and without a violation.
     pub(super) fn way_to_go_on(&self, tally: &Tally) -> String {
         let (seeds, failed) = (tally.finished, tally.violated);
-        if self.seed.is_some() || self.scenario.is_some() || failed > 0 || seeds >= self.seeds {
+        if self.scenario.is_some() || failed > 0 || self.count().is_some_and(|it| seeds >= it) || self.seed.is_some() {
             return String::new();
         }
         // Seeds begin in order, and each that began has ended.
-        format!(
-            "to go on: --first {} --seeds {}\n",
-            self.first + seeds,
-            self.seeds - seeds
-        )
+        let rest = self.count().map(|it| format!(" --seeds {}", it - seeds));
+        format!("to go on: --first {}{}\n", self.first + seeds, rest.unwrap_or_default())
     }
 
     /// Whether an output needs the trace of a run.

@@ -2,6 +2,8 @@
 
 pub(super) mod arguments;
 #[cfg(target_os = "linux")]
+pub(super) mod host;
+#[cfg(target_os = "linux")]
 mod maelstrom;
 mod output;
 
@@ -36,6 +38,8 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     #[cfg(target_os = "linux")]
     if arguments.protocol == partita_targets::MAELSTROM {
         return maelstrom::main(arguments);
+    } else if partita_targets::is_definition(&arguments.protocol) {
+        return host::main(arguments);
     }
     let job = Job::new(arguments).map_err(Failure::Usage)?;
     silence_panics();
@@ -172,10 +176,7 @@ impl<'a> Job<'a> {
             output.write(diagram::text(&run.recorded.events))?;
         }
         if let Some(output) = &self.drawing {
-            output.write(partita_reports::sequence::svg(&diagram::diagram(
-                &shown.protocol,
-                &run,
-            )))?;
+            output.write(partita_reports::sequence::svg(&run.diagram(&shown.protocol)))?;
         }
         let Some(directory) = &self.report else {
             return Ok(None);

@@ -41,6 +41,7 @@ use super::{actual_message_latency, expiring_keys, remarks};
 use crate::judge::cluster::ClusterChecks;
 use crate::judge::late_work::Work;
 use crate::judge::liveness::Liveness;
+use crate::judge::trace_file::Trace;
 use crate::text::log_templates::readable;
 use crate::verdict;
 
@@ -162,6 +163,14 @@ pub(super) struct Measured {
 }
 
 impl Measured {
+    /// Of a run that has nothing but the checks of its cluster.
+    pub(super) fn of_cluster(cluster: ClusterChecks) -> Measured {
+        Measured {
+            cluster,
+            ..Measured::default()
+        }
+    }
+
     pub(super) fn of(
         run: &Path,
         evidence: &Evidence,
@@ -177,7 +186,7 @@ impl Measured {
             samples.iter_mut().for_each(|it| it.memory_bytes = 0);
         }
         Ok(Measured {
-            cluster: ClusterChecks::of_run(run, &record, history, of_history)?,
+            cluster: ClusterChecks::with_trace(&record, history, Trace::of_run(run)?, of_history),
             liveness: (evidence.liveness.clone()).map(|it| Liveness::measure(it, history, &record)),
             figures: Figures::of(evidence, history, stable_latency),
             leak: resources::leaks(&samples, &history.faults),

@@ -114,6 +114,10 @@ fn blame_clients(run: &Case<'_>, why: &str) -> Option<String> {
     let Evidence {
         expected, recovery, ..
     } = evidence;
+    // The host itself answers the calls, so there is no client that could be wrong.
+    if expected.is_simulated {
+        return None;
+    }
     let unserved = recovery.failures.iter().map(|it| {
         let node = it.nodes.first().filter(|_| expected.is_definition)?;
         let is_unserved = |f: &String| {

@@ -16,7 +16,6 @@ mod replicas;
 mod restored_state;
 
 use std::collections::BTreeMap;
-use std::path::Path;
 
 use partita_checker::{Analysis, Verdict};
 use partita_history::History;
@@ -111,14 +110,13 @@ impl ClusterChecks {
         self.sites.iter().find(|it| it.0 == CheckKind::Replicas)?.1.time
     }
 
-    /// Also checks the invariants, for which it reads the run's trace.
-    pub(crate) fn of_run(
-        run: &Path,
+    /// Also checks the invariants.
+    pub(crate) fn with_trace(
         record: &NodeRecord,
         history: &History,
+        trace: Option<Trace>,
         of_history: &[Analysis],
-    ) -> anyhow::Result<ClusterChecks> {
-        let trace = Trace::of_run(run)?;
+    ) -> ClusterChecks {
         let (consensus, broken_invariants) = consensus::check(record, history, trace.as_ref(), of_history);
         let mut checks = ClusterChecks::of(record, history);
         let open = trace
@@ -126,11 +124,11 @@ impl ClusterChecks {
             .filter(|_| !broken_invariants.is_empty())
             .and_then(consensus::left_open);
         checks.further.extend(open.map(|it| (CheckKind::Consensus, it)));
-        Ok(ClusterChecks {
+        ClusterChecks {
             consensus,
             broken_invariants,
             traced: trace.map(|it| it.traced),
             ..checks
-        })
+        }
     }
 }

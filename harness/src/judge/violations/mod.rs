@@ -3,7 +3,7 @@
 
 pub(crate) mod causes;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use partita_checker::{Analysis, Anomaly, Verdict};
@@ -48,7 +48,7 @@ pub(crate) fn of(run: &Path, summary: &Summary, object: &str) -> Vec<Violation> 
 }
 
 /// The earliest comes first. `object` is that of the run's workload.
-fn in_order(evidence: &Evidence, summary: &Summary, object: &str) -> Vec<Violation> {
+pub(crate) fn in_order(evidence: &Evidence, summary: &Summary, object: &str) -> Vec<Violation> {
     let mut failed = Vec::from_iter(summary.checks.iter().enumerate());
     failed.retain(|it| it.1.verdict == Verdict::Invalid);
     let stored = Stored {
@@ -80,7 +80,27 @@ fn in_order(evidence: &Evidence, summary: &Summary, object: &str) -> Vec<Violati
     all
 }
 
-/// The same for `verdict.json`.
+/// The first violation of each signature that is a finding, with the first of each that has followed it.
+pub(crate) fn findings(all: &[Violation]) -> Vec<(&Violation, Vec<&Violation>)> {
+        let (mut seen, mut findings) = (BTreeSet::new(), BTreeMap::new());
+        let firsts = Vec::from_iter(
+            all.iter().enumerate().filter(|it| seen.insert(&it.1.signature) && !it.1.is_expected),
+        );
+        findings.extend(
+            firsts
+                .iter()
+                .filter(|it| it.1.is_finding())
+                .map(|&(at, it)| (at, (it, Vec::new()))),
+        );
+        for (_, it) in firsts {
+            if let Some((_, followed)) = it.follows.and_then(|at| findings.get_mut(&at)) {
+                followed.push(it);
+            }
+        }
+        findings.into_values().collect()
+}
+
+/// The same as [`in_order`] for `verdict.json`.
 pub(super) fn listed(evidence: &Evidence, summary: &Summary) -> Vec<Listed> {
     let listed = |it: Violation| Listed {
         check: it.checker,

@@ -78,24 +78,8 @@ impl Violations {
         plan.target.facts().works_in_background && after_load.as_secs() >= 30
     }
 
-    /// The first violation of each signature that is a finding, with the first of each that has followed it.
     pub(super) fn findings(&self) -> Vec<(&Violation, Vec<&Violation>)> {
-        let (mut seen, mut findings) = (BTreeSet::new(), BTreeMap::new());
-        let firsts = Vec::from_iter(
-            (self.1.iter().enumerate()).filter(|it| seen.insert(&it.1.signature) && !it.1.is_expected),
-        );
-        findings.extend(
-            firsts
-                .iter()
-                .filter(|it| it.1.is_finding())
-                .map(|&(at, it)| (at, (it, Vec::new()))),
-        );
-        for (_, it) in firsts {
-            if let Some((_, followed)) = it.follows.and_then(|at| findings.get_mut(&at)) {
-                followed.push(it);
-            }
-        }
-        findings.into_values().collect()
+        violations::findings(&self.1)
     }
 
     /// Whether it has this violation, and nothing else in it can have caused that.

@@ -1,44 +1,51 @@
 //! The simulated cluster: its nodes and network, and what faults can do to them. [`node_step`] handles the events of nodes.
 
 mod clock;
-mod disk;
 mod network;
 mod node;
 mod node_step;
 
 use std::collections::BTreeMap;
 
-use partita_protocols::store::Store;
-use partita_protocols::{Config, Effect, Input, NodeId, Protocol, Random, RequestId, Role};
+use partita_protocols::{NodeId, Random, RequestId, Role};
 use rand::{RngExt, SeedableRng};
 
-use self::disk::Disk;
+use self::clock::Clock;
 use self::network::Network;
 pub(crate) use self::node::{AtSync, Node};
-use crate::baseline_conditions::Unreliability;
+use crate::baseline_conditions::Conditions;
 use crate::event::{Event, NodeEvent, Outcome};
 use crate::event_queue::{MILLISECOND, Queue, Time};
 use crate::fingerprint::Fingerprint;
-use crate::invariants::{self, Invariant};
-use crate::random_faults::{GuidedFaults, speed_percent};
+use crate::host::{Host, Members, Step};
+use crate::random_faults::{GuidedFaults, Moments, speed_percent, stream};
 use crate::run_result::{Counts, Violation};
 use crate::trace::{EventKind, Recorder};
 
 /// All nodes, and the network between them.
-pub(crate) struct Cluster<P: Protocol> {
-    pub(crate) nodes: BTreeMap<NodeId, Node<P>>,
+pub(crate) struct Cluster<H: Host> {
+    pub(crate) host: H,
+    pub(crate) nodes: BTreeMap<NodeId, Node<H>>,
     pub(crate) now: Time,
-    pub(crate) events: Queue<Event<P::Message>>,
+    pub(crate) events: Queue<Event<H::Message, H::Event>>,
     /// The requests that have ended at their nodes and are not answered yet.
     pub(crate) outcomes: Vec<(RequestId, Outcome)>,
     pub(crate) network: Network,
+    /// The deliveries that wait for the end of a hold, each with its receiver.
+    held_messages: Vec<(NodeId, NodeEvent<H::Message, H::Event>)>,
     pub(crate) disk_random: Random,
-    node_random: Random,
     clock_random: Random,
     clock_drift_percent: u32,
-    pub(crate) invariants: Vec<Box<dyn Invariant<P>>>,
+    seed: u64,
+    conditions: Conditions,
+    /// How often each purpose has had a [local draw](Cluster::local_random) at this time.
+    local_draws: (Time, BTreeMap<(Purpose, NodeId, NodeId), u64>),
     /// Draws faults after steps in a guided run, until the faults are healed.
     pub(crate) guided_faults: Option<GuidedFaults>,
+    /// The moments at which a tactic may strike.
+    pub(crate) moments: Moments,
+    /// When all faults were healed.
+    pub(crate) healed_at: Option<Time>,
     pub(crate) counts: Counts,
     pub(crate) fingerprint: Fingerprint,
     pub(crate) recorder: Recorder,
@@ -47,43 +54,72 @@ pub(crate) struct Cluster<P: Protocol> {
     pub(crate) last_leadership: u64,
     /// Whether any node has committed anything.
     pub(crate) has_committed: bool,
-    /// A buffer for the effects of a step, which is reused.
-    pub(crate) effects: Vec<Effect<P::Message>>,
 }
 
-impl<P: Protocol> Cluster<P> {
-    /// A cluster without nodes. `stream` gives the random streams of the run, by number.
-    pub(crate) fn new(
-        stream: impl Fn(u64) -> Random,
-        unreliability: Unreliability,
-        clock_drift_percent: u32,
-    ) -> Self {
+/// What a random draw decides.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Purpose {
+    Message,
+    Write,
+    Start,
+    Crash,
+}
+
+impl<H: Host> Cluster<H> {
+    /// A cluster without nodes.
+    pub(crate) fn new(host: H, seed: u64, conditions: Conditions, clock_drift_percent: u32) -> Self {
         Cluster {
+            host,
             nodes: BTreeMap::new(),
             now: 0,
             events: Queue::default(),
             outcomes: Vec::new(),
-            network: Network::new(stream(1), unreliability),
-            disk_random: stream(2),
-            node_random: stream(3),
-            clock_random: stream(8),
+            network: Network::new(stream(seed, 1), conditions.unreliability),
+            held_messages: Vec::new(),
+            disk_random: stream(seed, 2),
+            clock_random: stream(seed, 8),
             clock_drift_percent,
-            invariants: invariants::of(),
+            seed,
+            conditions,
+            local_draws: Default::default(),
             guided_faults: None,
+            moments: Moments::default(),
+            healed_at: None,
             counts: Counts::default(),
             fingerprint: Fingerprint::default(),
             recorder: Recorder::default(),
             messages: 0,
             last_leadership: 0,
             has_committed: false,
-            effects: Vec::new(),
         }
     }
 
-    /// Adds a node with an empty disk, without starting it.
-    pub(crate) fn insert(&mut self, config: Config) {
-        let speed = speed_percent(&mut self.clock_random, self.clock_drift_percent);
-        self.nodes.insert(config.me, Node::new(config, speed));
+    /// Random numbers that depend only on the seed, the place and the time, if the conditions ask for that. A run from which a fault or a
+    /// request is taken then stays the same wherever that had no effect, so it shrinks in far fewer tries.
+    pub(crate) fn local_random(&mut self, purpose: Purpose, node: NodeId, peer: NodeId) -> Option<Random> {
+        if !self.conditions.draws_locally {
+            return None;
+        }
+        let (at, draws) = &mut self.local_draws;
+        if std::mem::replace(at, self.now) != self.now {
+            draws.clear();
+        }
+        let count = draws.entry((purpose, node, peer)).or_default();
+        *count += 1;
+        let mut key = Fingerprint::default();
+        key.numbers(&[self.seed, purpose as u64, self.now, *count]);
+        let names = node.as_bytes().iter().chain(peer.as_bytes());
+        names.for_each(|&it| key.numbers(&[it.into()]));
+        Some(Random::seed_from_u64(key.value()))
+    }
+
+    /// Adds a node with an empty disk, without starting it. It founds the cluster, or else `joins` it.
+    pub(crate) fn insert(&mut self, id: NodeId, joins: bool) {
+        if let Some(hosted) = self.host.node(id, joins) {
+            let speed = speed_percent(&mut self.clock_random, self.clock_drift_percent);
+            let clock = Clock::new(speed, self.conditions.keeps_time);
+            self.nodes.insert(id, Node::new(hosted, clock));
+        }
     }
 
     /// Every node there is, up or down.
@@ -91,51 +127,59 @@ impl<P: Protocol> Cluster<P> {
         self.nodes.keys().copied().collect()
     }
 
-    /// The members, according to this node.
-    pub(crate) fn members(&self, id: NodeId) -> Vec<NodeId> {
-        let core = self.nodes.get(&id).and_then(|node| node.core.as_ref());
-        core.map(Protocol::members).unwrap_or_default()
+    /// The members, according to the leader.
+    pub(crate) fn members(&self) -> Members {
+        let leader = self.leader().and_then(|id| self.nodes.get(&id));
+        leader.map(|it| H::members(&it.hosted)).unwrap_or_default()
+    }
+
+    /// The running nodes that consider themselves leaders, each with its term.
+    pub(crate) fn leaders(&self) -> impl Iterator<Item = (NodeId, u64)> {
+        let statuses = (self.nodes.iter()).filter_map(|(&id, node)| Some((id, node.present_status()?)));
+        statuses
+            .filter(|(_, status)| status.role == Role::Leader)
+            .map(|(id, status)| (id, status.term))
     }
 
     /// The leader with the highest term.
     pub(crate) fn leader(&self) -> Option<NodeId> {
-        let leading = self
-            .nodes
-            .iter()
-            .filter_map(|(&id, node)| Some((node.core.as_ref()?.status(), id)));
-        let leading = leading.filter(|(status, _)| status.role == Role::Leader);
-        leading.max_by_key(|(status, _)| status.term).map(|(_, id)| id)
-    }
-
-    /// All running nodes that consider themselves leaders.
-    pub(crate) fn leaders(&self) -> Vec<NodeId> {
-        let leads =
-            |node: &Node<P>| node.core.is_some() && node.status.is_some_and(|it| it.role == Role::Leader);
-        let leading = self.nodes.iter().filter(|(_, node)| leads(node));
-        leading.map(|(&id, _)| id).collect()
+        self.leaders().max_by_key(|&(_, term)| term).map(|(id, _)| id)
     }
 
     /// Starts a node from its disk, if it is down.
     pub(crate) fn start(&mut self, id: NodeId) -> Result<(), Violation> {
-        let down = |node: &&mut Node<P>| node.core.is_none() && !node.disk.rotten;
+        if let Some(random) = self.local_random(Purpose::Start, id, id) {
+            self.clock_random = random;
+        }
+        let down = |node: &&mut Node<H>| !node.is_up && !node.has_corrupt_disk;
         let Some(node) = self.nodes.get_mut(&id).filter(down) else {
             return Ok(());
         };
         node.incarnation += 1;
-        self.counts.torn_writes += u64::from(node.disk.repair());
-        node.store = Store::with_defect(node.config.defect);
-        node.applied = 0;
-        let mut effects = std::mem::take(&mut self.effects);
-        let random = Random::from_rng(&mut self.node_random);
-        let core = P::recover(node.config.clone(), node.disk.contents(), random, &mut effects);
-        let core = core.map_err(|error| Violation::new("recovery", Some(id), error.to_string()))?;
+        (node.is_up, node.is_stopped, node.status) = (true, false, None);
         self.recorder.note(self.now, Some(id), || EventKind::Started);
-        node.core = Some(core);
-        node.status = None;
         node.clock
             .start(self.now, self.clock_random.random_range(0.0..1.0));
         self.schedule_tick(id);
-        self.finish_step(id, effects)
+        H::start(self, id)
+    }
+
+    /// Asks a running node to shut down. Returns false if it is down or paused.
+    pub(crate) fn stop(&mut self, id: NodeId) -> bool {
+        let Some(node) = self.nodes.get_mut(&id).filter(|it| it.runs() && !it.is_stopped) else {
+            return false;
+        };
+        node.is_stopped = true;
+        H::stop(self, id);
+        true
+    }
+
+    /// Starts a node that is down or was asked to stop. One that has not shut down yet is killed first.
+    pub(crate) fn restart(&mut self, id: NodeId) -> Result<(), Violation> {
+        if self.nodes.get(&id).is_some_and(|it| it.is_stopped) {
+            self.crash(id);
+        }
+        self.start(id)
     }
 
     /// Schedules a node's next tick, occasionally late.
@@ -143,7 +187,7 @@ impl<P: Protocol> Cluster<P> {
         let Some(node) = self.nodes.get(&id) else {
             return;
         };
-        let late = if self.clock_random.random_bool(0.02) {
+        let late = if !self.conditions.draws_locally && self.clock_random.random_bool(0.02) {
             self.clock_random.random_range(0..30 * MILLISECOND)
         } else {
             0
@@ -158,10 +202,10 @@ impl<P: Protocol> Cluster<P> {
     /// Gives a node the ticks that are due.
     pub(crate) fn catch_up(&mut self, id: NodeId) -> Result<(), Violation> {
         while let Some(node) = self.nodes.get_mut(&id)
-            && node.core.is_some()
+            && node.is_up
             && node.clock.take(self.now)
         {
-            self.step(id, Input::Tick)?;
+            H::step(self, id, Step::Tick)?;
         }
         Ok(())
     }
@@ -176,8 +220,7 @@ impl<P: Protocol> Cluster<P> {
 
     /// Makes a node's clock jump. Returns false if the node is down or paused.
     pub(crate) fn jump_clock(&mut self, id: NodeId, by_ms: i64) -> Result<bool, Violation> {
-        let runs = |node: &&mut Node<P>| node.core.is_some() && node.backlog.is_none();
-        let Some(node) = self.nodes.get_mut(&id).filter(runs) else {
+        let Some(node) = self.nodes.get_mut(&id).filter(|it| it.runs()) else {
             return Ok(false);
         };
         self.counts.clock_jumps += 1;
@@ -187,7 +230,7 @@ impl<P: Protocol> Cluster<P> {
             return Ok(true);
         }
         for _ in 0..node.clock.ticks_in(by_us) {
-            self.step(id, Input::Tick)?;
+            H::step(self, id, Step::Tick)?;
         }
         Ok(true)
     }
@@ -202,7 +245,7 @@ impl<P: Protocol> Cluster<P> {
     /// Makes a node's syncs slow, or normal again.
     pub(crate) fn set_slow(&mut self, id: NodeId, slow: bool) {
         if let Some(node) = self.nodes.get_mut(&id) {
-            node.disk.slow = slow;
+            node.has_slow_disk = slow;
             self.counts.slow_disks += u64::from(slow);
         }
     }
@@ -215,8 +258,9 @@ impl<P: Protocol> Cluster<P> {
 
     /// Restarts a node with an empty disk, if its disk is corrupt.
     pub(crate) fn replace_disk(&mut self, id: NodeId) -> Result<(), Violation> {
-        if let Some(node) = self.nodes.get_mut(&id).filter(|node| node.disk.rotten) {
-            node.disk = Disk::new(node.disk.lies());
+        if let Some(node) = self.nodes.get_mut(&id).filter(|node| node.has_corrupt_disk) {
+            H::replace_disk(&mut node.hosted);
+            (node.has_corrupt_disk, node.has_slow_disk) = (false, false);
             node.disk_replaced = true;
             node.vote_unsynced = true;
             self.start(id)?;
@@ -228,7 +272,7 @@ impl<P: Protocol> Cluster<P> {
     pub(crate) fn rot(&mut self, id: NodeId) {
         self.crash(id);
         if let Some(node) = self.nodes.get_mut(&id) {
-            node.disk.rotten = true;
+            node.has_corrupt_disk = true;
             self.counts.rotten += 1;
         }
     }
@@ -238,30 +282,25 @@ impl<P: Protocol> Cluster<P> {
         let Some(node) = self.nodes.get_mut(&id) else {
             return false;
         };
-        node.at_sync = what.filter(|_| node.core.is_some());
+        node.at_sync = what.filter(|_| node.is_up);
         node.at_sync.is_some()
     }
 
     /// Kills a node. Returns false if it was down.
     pub(crate) fn crash(&mut self, id: NodeId) -> bool {
-        self.kill(id, Disk::crash)
+        self.kill(id, false)
     }
 
-    /// Kills a node in the middle of a write. Returns false if it was down.
-    pub(crate) fn tear(&mut self, id: NodeId) -> bool {
-        self.kill(id, Disk::tear)
-    }
-
-    fn kill(&mut self, id: NodeId, damage: fn(&mut Disk, &mut Random) -> usize) -> bool {
-        let Some(node) = self.nodes.get_mut(&id).filter(|node| node.core.is_some()) else {
+    /// Kills a node, and perhaps `tears` its last write. Returns false if it was down.
+    fn kill(&mut self, id: NodeId, tears: bool) -> bool {
+        if !self.nodes.get(&id).is_some_and(|node| node.is_up) {
             return false;
-        };
-        node.core = None;
-        node.backlog = None;
-        node.reads.clear();
-        node.at_sync = None;
+        }
+        let writes_lost = H::crash(self, id, tears);
+        if let Some(node) = self.nodes.get_mut(&id) {
+            (node.is_up, node.backlog, node.at_sync) = (false, None, None);
+        }
         self.counts.crashes += 1;
-        let writes_lost = damage(&mut node.disk, &mut self.disk_random);
         self.counts.records_lost += writes_lost as u64;
         self.recorder
             .note(self.now, Some(id), || EventKind::Crashed { writes_lost });
@@ -270,8 +309,7 @@ impl<P: Protocol> Cluster<P> {
 
     /// Pauses a node, like SIGSTOP. Returns false if it was down or paused.
     pub(crate) fn pause(&mut self, id: NodeId) -> bool {
-        let runs = |node: &&mut Node<P>| node.core.is_some() && node.backlog.is_none();
-        let Some(node) = self.nodes.get_mut(&id).filter(runs) else {
+        let Some(node) = self.nodes.get_mut(&id).filter(|it| it.runs()) else {
             return false;
         };
         node.backlog = Some(Vec::new());

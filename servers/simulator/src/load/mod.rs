@@ -1,12 +1,14 @@
 //! What simulated clients request, and how their answers are checked.
 
 mod single_writer_lists;
+mod unique_appends;
 mod write_once_registers;
 
 use partita_protocols::store::Answer;
 use partita_protocols::{Command, NodeId, Protocol, Random, Serves};
 
 pub use self::single_writer_lists::Lists;
+pub(crate) use self::unique_appends::UniqueAppends;
 pub use self::write_once_registers::Registers;
 use crate::options::Options;
 

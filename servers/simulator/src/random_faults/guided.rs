@@ -11,7 +11,7 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::membership::{self, Timing};
-use super::{ClusterView, speed_percent, split};
+use super::{ClusterView, held, speed_percent, split};
 use crate::event_queue::{MILLISECOND, Time};
 use crate::schedule::{Entry, Fault};
 
@@ -46,6 +46,18 @@ enum Kind {
     Members,
     Transfer,
     Snapshot,
+    /// The node crashes in its next write, and so between two of them.
+    CrashInWrite,
+    Stop,
+    /// The node is cut off, and its messages arrive afterwards.
+    Hold,
+    /// The answers to the leader are held back, and soon nobody hears it.
+    FadingLeader,
+    SlowClock,
+    Roles,
+    /// The node is away while the others take snapshots, and perhaps while the clients then rest.
+    Laggard,
+    Rest,
 }
 
 /// The kinds and their weights. Each run leaves out about a tenth of them.
@@ -74,6 +86,44 @@ const KINDS: [(Kind, usize); 22] = [
     (Kind::Snapshot, 1),
 ];
 
+/// The same for a user's host. Each run leaves out half of them.
+const HOST_KINDS: [(Kind, usize); 25] = [
+    (Kind::Restart, 3),
+    (Kind::RestartMajority, 2),
+    (Kind::RestartAll, 2),
+    (Kind::Crash, 1),
+    (Kind::CrashInWrite, 4),
+    (Kind::Stop, 2),
+    (Kind::SlowDisk, 2),
+    (Kind::Pause, 1),
+    (Kind::Isolate, 4),
+    (Kind::Split, 2),
+    (Kind::SplitOthers, 1),
+    (Kind::OneWay, 1),
+    (Kind::Bridge, 1),
+    (Kind::LoseSent, 1),
+    (Kind::Hold, 3),
+    (Kind::FadingLeader, 2),
+    (Kind::PausedLeader, 1),
+    (Kind::TimelessLeader, 2),
+    (Kind::SlowClock, 1),
+    (Kind::ClockJump, 2),
+    (Kind::Roles, 8),
+    (Kind::Transfer, 4),
+    (Kind::Snapshot, 2),
+    (Kind::Laggard, 2),
+    (Kind::Rest, 1),
+];
+/// Those that come beside a tactic, since they don't spoil its sequence of cuts and restarts.
+const BESIDE_TACTIC: [(Kind, usize); 4] = [
+    (Kind::Snapshot, 2),
+    (Kind::Transfer, 1),
+    (Kind::Roles, 1),
+    (Kind::SlowDisk, 1),
+];
+/// In place of [`STEPS`]: a host takes more steps for the same progress.
+const HOST_STEPS: [u32; 4] = [30, 60, 120, 240];
+
 /// The average number of ordinary steps between faults. Each run draws one of these.
 const STEPS: [u32; 3] = [20, 35, 70];
 /// The [weights](weight) of the steps in which a node commits, and in which it begins to lead.
@@ -98,11 +148,25 @@ pub(crate) struct GuidedFaults {
 
 impl GuidedFaults {
     pub(crate) fn new(mut random: Random, election: Time, clock_drift_percent: u32) -> GuidedFaults {
-        let chosen = KINDS.into_iter().filter(|_| random.random_bool(0.9));
-        let kinds = chosen.flat_map(|(kind, weight)| std::iter::repeat_n(kind, weight));
+        let kinds = some_of(&KINDS, 0.9, &mut random);
+        let steps = STEPS[random.random_range(0..STEPS.len())];
+        GuidedFaults::of(kinds, steps, random, election, clock_drift_percent)
+    }
+
+    /// For a user's host, whose run may also follow a tactic.
+    pub(crate) fn for_host(mut random: Random, election: Time, drift_percent: u32, has_tactic: bool) -> Self {
+        let steps = HOST_STEPS[random.random_range(0..HOST_STEPS.len())];
+        let (kinds, steps) = match has_tactic {
+            true => (some_of(&BESIDE_TACTIC, 0.4, &mut random), 3 * steps),
+            false => (some_of(&HOST_KINDS, 0.5, &mut random), steps),
+        };
+        GuidedFaults::of(kinds, steps, random, election, drift_percent)
+    }
+
+    fn of(kinds: Vec<Kind>, steps: u32, random: Random, election: Time, clock_drift_percent: u32) -> Self {
         GuidedFaults {
-            kinds: kinds.collect(),
-            steps: STEPS[random.random_range(0..STEPS.len())],
+            kinds,
+            steps,
             random,
             election,
             clock_drift_percent,
@@ -130,7 +194,10 @@ impl GuidedFaults {
         let Some(&kind) = self.kinds.choose(random) else {
             return Vec::new();
         };
-        let at_leader = matches!(kind, Kind::PausedLeader | Kind::TimelessLeader) || random.random_bool(0.3);
+        let at_leader = matches!(
+            kind,
+            Kind::PausedLeader | Kind::TimelessLeader | Kind::FadingLeader
+        ) || random.random_bool(0.3);
         let node = view.leader.filter(|_| at_leader).unwrap_or(target);
         let mut nodes = view.shuffled_after(node, random);
         // Sometimes the step's messages and writes get a little further first.
@@ -196,19 +263,70 @@ impl GuidedFaults {
                 let by_ms = milliseconds(long) * if random.random_bool(0.7) { 1 } else { -1 };
                 (Fault::ClockJump { node, by_ms }, 0)
             }
-            Kind::Members => {
+            Kind::Members | Kind::Roles => {
                 let timing = Timing {
                     apart: election,
                     cut_within: MOMENT * 3 / 2,
                     cut_for: lasting,
                 };
-                return membership::change(random, view, timing);
+                return match kind {
+                    Kind::Roles => membership::change_roles(random, view, timing),
+                    _ => membership::change(random, view, timing),
+                };
             }
             Kind::Transfer => (Fault::Transfer(view.members.choose(random).copied()), 0),
             Kind::Snapshot => (Fault::Snapshot(node), 0),
+            Kind::CrashInWrite if random.random_bool(0.7) => (Fault::CrashAtSync(node), MOMENT + short),
+            Kind::CrashInWrite => (Fault::CrashAtSync(node), long),
+            Kind::Stop => (Fault::Stop(node), 2 * MOMENT + long / 2),
+            Kind::Hold => match random.random_range(0..3) {
+                0 => (held(split(&nodes, 1, false)), long),
+                1 => (held(split(&nodes, 1, true)), long),
+                _ => {
+                    nodes.rotate_left(1);
+                    (held(split(&nodes, all - 1, true)), long)
+                }
+            },
+            Kind::FadingLeader => {
+                let mute = Entry {
+                    at_us: at_us + random.random_range(1..election / 2),
+                    ..entry(split(&nodes, 1, true), deposed + election)
+                };
+                nodes.rotate_left(1);
+                return vec![entry(held(split(&nodes, all - 1, true)), deposed), mute];
+            }
+            Kind::SlowClock => {
+                let percent = random.random_range(10..70);
+                (Fault::Clock { node, percent }, deposed)
+            }
+            Kind::Laggard => {
+                let away = nodes
+                    .iter()
+                    .copied()
+                    .find(|&it| Some(it) != view.leader)
+                    .unwrap_or(node);
+                let others = Vec::from_iter(nodes.iter().copied().filter(|&it| it != away));
+                let then = |fault, for_us| Entry {
+                    at_us: at_us + long - 2 * MOMENT,
+                    ..entry(fault, for_us)
+                };
+                let mut entries = Vec::from_iter(others.iter().map(|&it| then(Fault::Snapshot(it), 0)));
+                entries.extend(random.random_bool(0.3).then(|| then(Fault::Rest, deposed)));
+                entries.push(entry(split(&[&[away], &others[..]].concat(), 1, false), long));
+                return entries;
+            }
+            Kind::Rest => (Fault::Rest, deposed),
         };
         vec![entry(fault, for_us)]
     }
+}
+
+/// Keeps each kind with this probability, as often as its weight says.
+fn some_of(kinds: &[(Kind, usize)], share: f64, random: &mut Random) -> Vec<Kind> {
+    let chosen = kinds.iter().filter(|_| random.random_bool(share));
+    chosen
+        .flat_map(|&(kind, weight)| std::iter::repeat_n(kind, weight))
+        .collect()
 }
 
 /// How much likelier a fault is after this step than after an ordinary one. A node that has just become leader, or has just

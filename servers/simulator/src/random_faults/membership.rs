@@ -2,12 +2,16 @@
 
 use std::ops::Range;
 
-use partita_protocols::Random;
+use partita_protocols::{NodeId, Random};
 use rand::RngExt;
+use rand::seq::IndexedRandom;
 
 use super::{ClusterView, split};
 use crate::event_queue::Time;
 use crate::schedule::{Entry, Fault};
+
+/// Changes don't give a host more voters than this.
+const VOTERS_MAX: usize = 5;
 
 /// The timing of membership changes.
 pub(crate) struct Timing {
@@ -46,18 +50,67 @@ pub(crate) fn change(random: &mut Random, view: &ClusterView, timing: Timing) ->
         });
         at_us += random.random_range(1..timing.apart);
     }
-    if let Some(leader) = view.leader.filter(|_| random.random_bool(0.5)) {
-        let mut nodes = view.shuffled_after(leader, random);
-        let mut size = random.random_range(1..=nodes.len().div_ceil(2));
-        if random.random_bool(0.5) {
-            nodes[1..].sort_by_key(|node| !members.contains(node));
-            size = members.len() / 2 + 1;
-        }
-        entries.push(Entry {
-            at_us: view.now + random.random_range(1..timing.cut_within),
-            fault: split(&nodes, size, false),
-            for_us: random.random_range(timing.cut_for),
-        });
-    }
+    entries.extend(cut_leader(random, view, &members, timing));
     entries
+}
+
+/// The same for a user's host: with learners, down to one voter, and often with the leader as the node that loses its vote.
+pub(crate) fn change_roles(random: &mut Random, view: &ClusterView, timing: Timing) -> Vec<Entry> {
+    let (mut voters, mut learners) = (view.members.clone(), view.learners.clone());
+    let mut candidates = view.candidates.clone();
+    let (mut at_us, mut entries) = (view.now + 1, Vec::new());
+    for _ in 0..*[1, 1, 2, 3].choose(random).unwrap_or(&1) {
+        let leader = view
+            .leader
+            .filter(|it| voters.contains(it) && random.random_bool(0.4));
+        let voter = leader
+            .or(voters.choose(random).copied())
+            .filter(|_| voters.len() > 1);
+        let (learner, new) = (
+            learners.choose(random).copied(),
+            candidates.choose(random).copied(),
+        );
+        let may_grow = voters.len() < VOTERS_MAX;
+        let possible = [
+            (voter.map(Fault::Demote), 3),
+            (voter.map(Fault::RemoveMember), 2),
+            (learner.map(Fault::RemoveMember), 1),
+            (learner.filter(|_| may_grow).map(Fault::AddMember), 5),
+            (new.filter(|_| may_grow).map(Fault::AddMember), 3),
+            (new.map(Fault::AddLearner), 1),
+        ];
+        let possible = Vec::from_iter(possible.into_iter().filter_map(|it| Some((it.0?, it.1))));
+        let Ok((fault, _)) = possible.choose_weighted(random, |it| it.1).cloned() else {
+            break;
+        };
+        for nodes in [&mut voters, &mut learners, &mut candidates] {
+            nodes.retain(|it| !fault.nodes().contains(it));
+        }
+        match fault {
+            Fault::AddMember(node) => voters.push(node),
+            Fault::AddLearner(node) | Fault::Demote(node) => learners.push(node),
+            _ => {}
+        }
+        let for_us = 0;
+        entries.push(Entry { at_us, fault, for_us });
+        at_us += random.random_range(1..timing.apart);
+    }
+    entries.extend(cut_leader(random, view, &voters, timing));
+    entries
+}
+
+/// In half of the cases, a cut of the leader: with a few others, or with a majority of the `members` after a change.
+fn cut_leader(random: &mut Random, view: &ClusterView, members: &[NodeId], timing: Timing) -> Option<Entry> {
+    let leader = view.leader.filter(|_| random.random_bool(0.5))?;
+    let mut nodes = view.shuffled_after(leader, random);
+    let mut size = random.random_range(1..=nodes.len().div_ceil(2));
+    if random.random_bool(0.5) {
+        nodes[1..].sort_by_key(|node| !members.contains(node));
+        size = members.len() / 2 + 1;
+    }
+    Some(Entry {
+        at_us: view.now + random.random_range(1..timing.cut_within),
+        fault: split(&nodes, size, false),
+        for_us: random.random_range(timing.cut_for),
+    })
 }

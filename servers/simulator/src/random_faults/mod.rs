@@ -1,17 +1,22 @@
-//! Draws the faults of a run from its seed: [`random_times`] at random times, or [`guided`] right after steps of nodes.
+//! Draws the faults of a run from its seed: [`random_times`] at random times, [`guided`] right after steps of nodes, or by a
+//! [`tactic`] at the [`moments`] of a user's host.
 
 mod guided;
 mod membership;
+mod moments;
 mod random_times;
+mod tactic;
 
 use partita_protocols::{NodeId, Random};
-use rand::RngExt;
-use rand::seq::SliceRandom;
+use rand::seq::{IndexedRandom, SliceRandom};
+use rand::{RngExt, SeedableRng};
 
 pub(crate) use self::guided::GuidedFaults;
+pub(crate) use self::moments::Moments;
 pub(crate) use self::random_times::TimedFaults;
+pub(crate) use self::tactic::TacticFaults;
 use crate::event_queue::Time;
-use crate::schedule::Fault;
+use crate::schedule::{Entry, Fault};
 
 /// The state of the cluster, as far as the choice of faults depends on it.
 #[derive(Clone, Debug)]
@@ -21,8 +26,9 @@ pub(crate) struct ClusterView {
     pub(crate) leader: Option<NodeId>,
     /// All nodes, up or down.
     pub(crate) nodes: Vec<NodeId>,
-    /// The members, according to the leader.
+    /// The voters and the learners, according to the leader.
     pub(crate) members: Vec<NodeId>,
+    pub(crate) learners: Vec<NodeId>,
     /// The nodes that could be added.
     pub(crate) candidates: Vec<NodeId>,
 }
@@ -36,6 +42,27 @@ impl ClusterView {
         nodes.insert(0, first);
         nodes
     }
+}
+
+/// The random numbers of a seed for one purpose. Each has its own, so that the draws for one don't shift those for another.
+pub(crate) fn stream(seed: u64, purpose: u64) -> Random {
+    let mut random = Random::seed_from_u64(seed);
+    random.set_stream(purpose);
+    random
+}
+
+/// Draws what happens to single messages for as long as there are faults. Most runs have at most one of the three.
+pub(crate) fn unreliable_network(random: &mut Random, faulty: Time) -> Vec<Entry> {
+    let faults: [fn(u8) -> Fault; 3] = [Fault::Loss, Fault::Duplicate, Fault::Reorder];
+    let entry = |fault: fn(u8) -> Fault| {
+        let percent = *[0, 0, 0, 0, 3, 15].choose(random)?;
+        (percent > 0).then(|| Entry {
+            at_us: 0,
+            fault: fault(percent),
+            for_us: faulty,
+        })
+    };
+    faults.into_iter().filter_map(entry).collect()
 }
 
 /// Draws a clock's speed, in percent of the correct one. No two draws differ by more than `drift_percent`.
@@ -53,5 +80,13 @@ fn split(nodes: &[NodeId], size: usize, one_way: bool) -> Fault {
         one: one.to_vec(),
         other: other.to_vec(),
         one_way,
+    }
+}
+
+/// The same links, with their messages held back.
+fn held(fault: Fault) -> Fault {
+    match fault {
+        Fault::Partition { one, other, one_way } => Fault::Hold { one, other, one_way },
+        other => other,
     }
 }

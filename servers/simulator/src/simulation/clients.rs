@@ -145,6 +145,11 @@ impl Clients {
         self.clients[client].in_flight.is_some()
     }
 
+    /// The clients that have no request in flight.
+    pub(crate) fn idle(&self) -> Vec<usize> {
+        (0..self.clients.len()).filter(|&it| !self.is_busy(it)).collect()
+    }
+
     /// Whether this is the client's request in flight.
     pub(crate) fn waits_for(&self, client: usize, request: RequestId) -> bool {
         self.clients[client]

@@ -1,9 +1,10 @@
 //! Records when each fault really is in effect, which may differ from its schedule: a kill ends a pause, the end of one
 //! fault restarts a node that another killed, and a fault that waits for a sync may never strike.
 
-use partita_protocols::{NodeId, Protocol, Role};
+use partita_protocols::{NodeId, Role};
 
 use crate::cluster::{Cluster, Node};
+use crate::host::Host;
 use crate::schedule::{Fault, Timetable};
 
 /// A fault enters a phase.
@@ -56,9 +57,9 @@ struct Open {
 
 impl FaultLog {
     /// A fault is about to begin.
-    pub(super) fn plan<P: Protocol>(&mut self, number: usize, fault: &Fault, cluster: &Cluster<P>) {
+    pub(super) fn plan<H: Host>(&mut self, number: usize, fault: &Fault, cluster: &Cluster<H>) {
         let up = fault.nodes().iter().filter_map(|&id| {
-            let node = cluster.nodes.get(&id).filter(|node| node.core.is_some())?;
+            let node = cluster.nodes.get(&id).filter(|node| node.is_up)?;
             Some((id, node.incarnation))
         });
         let open = Open {
@@ -73,7 +74,7 @@ impl FaultLog {
     }
 
     /// The fault that was just planned has begun, or was skipped for a reason.
-    pub(super) fn begin<P: Protocol>(&mut self, skipped: Option<&'static str>, cluster: &Cluster<P>) {
+    pub(super) fn begin<H: Host>(&mut self, skipped: Option<&'static str>, cluster: &Cluster<H>) {
         let record = match skipped {
             Some(why) => self
                 .open
@@ -88,7 +89,7 @@ impl FaultLog {
     }
 
     /// Records what the last event has done to the open faults.
-    pub(super) fn update<P: Protocol>(&mut self, cluster: &Cluster<P>, timetable: &Timetable) {
+    pub(super) fn update<H: Host>(&mut self, cluster: &Cluster<H>, timetable: &Timetable) {
         let is_disarmed =
             |open: &Open| open.is_armed && !open.any_node(cluster, |node| node.at_sync.is_some());
         let before = std::mem::replace(&mut self.crashes_at_sync, cluster.counts.crashes_at_sync);
@@ -114,9 +115,9 @@ impl FaultLog {
 }
 
 impl Open {
-    fn is_in_effect<P: Protocol>(&self, cluster: &Cluster<P>, timetable: &Timetable) -> bool {
+    fn is_in_effect<H: Host>(&self, cluster: &Cluster<H>, timetable: &Timetable) -> bool {
         match self.fault {
-            Fault::Crash(_) | Fault::CrashAtSync(_) | Fault::TornWrite(_) => {
+            Fault::Crash(_) | Fault::CrashAtSync(_) | Fault::TornWrite(_) | Fault::Stop(_) => {
                 let has_not_restarted = |(id, incarnation): &(NodeId, u64)| {
                     cluster
                         .nodes
@@ -125,21 +126,28 @@ impl Open {
                 };
                 self.up.iter().any(has_not_restarted)
             }
-            Fault::Partition { .. } => timetable.is_unfinished(self.number),
+            Fault::Partition { .. }
+            | Fault::Hold { .. }
+            | Fault::Loss(_)
+            | Fault::Duplicate(_)
+            | Fault::Reorder(_)
+            | Fault::Rest => timetable.is_unfinished(self.number),
             Fault::Storm => cluster.network.stormy,
             Fault::Pause(_) => self.any_node(cluster, |node| node.backlog.is_some()),
             Fault::Clock { .. } => self.any_node(cluster, |node| node.clock.is_skewed),
-            Fault::SlowDisk(_) => self.any_node(cluster, |node| node.disk.slow),
-            Fault::Rot(_) => self.any_node(cluster, |node| node.disk.rotten),
+            Fault::SlowDisk(_) => self.any_node(cluster, |node| node.has_slow_disk),
+            Fault::Rot(_) => self.any_node(cluster, |node| node.has_corrupt_disk),
             Fault::ClockJump { .. }
             | Fault::AddMember(_)
             | Fault::RemoveMember(_)
+            | Fault::AddLearner(_)
+            | Fault::Demote(_)
             | Fault::Transfer(_)
             | Fault::Snapshot(_) => false,
         }
     }
 
-    fn any_node<P: Protocol>(&self, cluster: &Cluster<P>, holds: fn(&Node<P>) -> bool) -> bool {
+    fn any_node<H: Host>(&self, cluster: &Cluster<H>, holds: fn(&Node<H>) -> bool) -> bool {
         self.fault
             .nodes()
             .iter()
@@ -159,7 +167,7 @@ impl Open {
 }
 
 /// The last known roles of a fault's nodes.
-fn roles<P: Protocol>(fault: &Fault, cluster: &Cluster<P>) -> Vec<(NodeId, Role)> {
+fn roles<H: Host>(fault: &Fault, cluster: &Cluster<H>) -> Vec<(NodeId, Role)> {
     let role = |&id: &NodeId| Some((id, cluster.nodes.get(&id)?.status?.role));
     fault.nodes().iter().filter_map(role).collect()
 }

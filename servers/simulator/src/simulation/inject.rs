@@ -1,14 +1,15 @@
 //! Injects and heals faults.
 
-use partita_protocols::{Administration, NodeId, Protocol};
+use partita_protocols::{Administration, NodeId};
 
 use super::Simulation;
 use crate::cluster::AtSync;
+use crate::host::Host;
 use crate::run_result::Violation;
 use crate::schedule::{Edge, Fault};
 use crate::trace::EventKind;
 
-impl<P: Protocol> Simulation<P> {
+impl<H: Host> Simulation<H> {
     /// Begins or ends the fault that is due.
     pub(crate) fn apply_next_fault(&mut self) -> Result<(), Violation> {
         let Some((number, fault, edge)) = self.timetable.next() else {
@@ -47,7 +48,9 @@ impl<P: Protocol> Simulation<P> {
     fn begin(&mut self, fault: Fault) -> Result<Option<&'static str>, Violation> {
         const DOWN: Option<&str> = Some("it is down");
         let unless = |took: bool, why| if took { None } else { why };
+        let share = |percent: u8| f64::from(percent.min(100)) / 100.0;
         Ok(match fault {
+            _ if !self.cluster.host.allows(&fault) => Some("these nodes can't take it"),
             Fault::Crash(nodes) => {
                 let crashed = nodes.into_iter().filter(|&node| self.cluster.crash(node)).count();
                 unless(crashed > 0, DOWN)
@@ -57,12 +60,31 @@ impl<P: Protocol> Simulation<P> {
             Fault::Pause(node) => unless(self.cluster.pause(node), Some("it is down or paused already")),
             Fault::Partition { one, other, one_way } => {
                 self.cluster.counts.partitions += 1;
-                self.cluster.network.cut(&one, &other);
-                if !one_way {
-                    self.cluster.network.cut(&other, &one);
-                }
+                self.cluster.network.cut.add(&one, &other, one_way);
                 None
             }
+            Fault::Hold { one, other, one_way } => {
+                self.cluster.counts.partitions += 1;
+                self.cluster.network.held.add(&one, &other, one_way);
+                None
+            }
+            Fault::Loss(percent) => {
+                self.cluster.network.unreliability.loss = share(percent);
+                None
+            }
+            Fault::Duplicate(percent) => {
+                self.cluster.network.unreliability.double = share(percent);
+                None
+            }
+            Fault::Reorder(percent) => {
+                self.cluster.network.unreliability.slow = share(percent);
+                None
+            }
+            Fault::Rest => {
+                self.rests += 1;
+                None
+            }
+            Fault::Stop(node) => unless(self.cluster.stop(node), Some("it is down or paused")),
             Fault::Storm => {
                 self.cluster.network.stormy = true;
                 None
@@ -71,20 +93,25 @@ impl<P: Protocol> Simulation<P> {
                 self.cluster.set_clock(node, Some(percent));
                 None
             }
-            Fault::ClockJump { .. } if self.settings.lease_reads && !self.settings.jumps_under_leases => {
+            Fault::ClockJump { .. } if !self.clocks_may_jump => {
                 Some("reads use leases, which assume that no clock jumps")
             }
             Fault::ClockJump { node, by_ms } => {
                 let jumped = self.cluster.jump_clock(node, by_ms)?;
                 unless(jumped, Some("it is down or paused"))
             }
-            Fault::AddMember(node) if self.operator.may_remove(&[node]) => {
+            Fault::AddMember(node) | Fault::AddLearner(node) if self.operator.may_remove(&[node]) => {
                 Some("its removal was asked for, and a removed node never comes back")
             }
             Fault::AddMember(node) => {
                 self.join(node)?;
                 self.ask_leader(Administration::AddMember(node))
             }
+            Fault::AddLearner(node) => {
+                self.join(node)?;
+                self.make_learner(node, false)
+            }
+            Fault::Demote(node) => self.make_learner(node, true),
             Fault::RemoveMember(node) if self.cluster.rotten().is_none_or(|rotten| rotten == node) => {
                 self.ask_leader(Administration::RemoveMember(node))
             }
@@ -106,6 +133,7 @@ impl<P: Protocol> Simulation<P> {
     }
 
     fn end(&mut self, fault: Fault) -> Result<(), Violation> {
+        let usual = self.cluster.network.usual;
         match fault {
             Fault::Crash(nodes) => {
                 for node in nodes {
@@ -118,11 +146,17 @@ impl<P: Protocol> Simulation<P> {
             }
             Fault::Pause(node) => self.cluster.resume(node),
             Fault::Partition { one, other, one_way } => {
-                self.cluster.network.restore(&one, &other);
-                if !one_way {
-                    self.cluster.network.restore(&other, &one);
-                }
+                self.cluster.network.cut.remove(&one, &other, one_way)
             }
+            Fault::Hold { one, other, one_way } => {
+                self.cluster.network.held.remove(&one, &other, one_way);
+                self.cluster.release_messages();
+            }
+            Fault::Loss(_) => self.cluster.network.unreliability.loss = usual.loss,
+            Fault::Duplicate(_) => self.cluster.network.unreliability.double = usual.double,
+            Fault::Reorder(_) => self.cluster.network.unreliability.slow = usual.slow,
+            Fault::Rest => self.rests -= 1,
+            Fault::Stop(node) => self.cluster.restart(node)?,
             Fault::Storm => self.cluster.network.stormy = false,
             Fault::Clock { node, .. } => self.cluster.set_clock(node, None),
             Fault::SlowDisk(node) => self.cluster.set_slow(node, false),
@@ -130,6 +164,8 @@ impl<P: Protocol> Simulation<P> {
             Fault::ClockJump { .. }
             | Fault::AddMember(_)
             | Fault::RemoveMember(_)
+            | Fault::AddLearner(_)
+            | Fault::Demote(_)
             | Fault::Transfer(_)
             | Fault::Snapshot(_) => {}
         }
@@ -139,12 +175,9 @@ impl<P: Protocol> Simulation<P> {
     /// Corrupts a node's disk, unless a majority could then be lost for good: another disk is corrupt, the members are few
     /// or being removed, or they have not started yet. Returns whether it did.
     fn rot(&mut self, node: NodeId) -> bool {
-        let members = self
-            .cluster
-            .leader()
-            .map_or_else(Vec::new, |leader| self.cluster.members(leader));
+        let members = self.cluster.members().voters;
         // To tell a lost disk from a new one, such a protocol needs every member for its first start.
-        let is_starting = P::FACTS.recovers_lost_disks && !self.cluster.has_committed;
+        let is_starting = H::RECOVERS_LOST_DISKS && !self.cluster.has_committed;
         let rots = self.operator.established(&members) >= 3
             && !is_starting
             && self.cluster.rotten().is_none()
@@ -157,14 +190,10 @@ impl<P: Protocol> Simulation<P> {
 
     /// Gives a member with a corrupt disk an empty one, if the protocol recovers from lost disks.
     fn replace_disk(&mut self, node: NodeId) -> Result<(), Violation> {
-        let members = |leader| self.cluster.members(leader);
-        let is_member = self
-            .cluster
-            .leader()
-            .is_some_and(|leader| members(leader).contains(&node));
+        let is_member = self.cluster.members().voters.contains(&node);
         // A node that began alone has no peer that could tell it that the cluster is not new.
-        let knows_others = self.settings.members != [node];
-        if P::FACTS.recovers_lost_disks && is_member && knows_others {
+        let knows_others = self.founders != [node];
+        if H::RECOVERS_LOST_DISKS && is_member && knows_others {
             self.cluster.replace_disk(node)?;
         }
         Ok(())
@@ -175,10 +204,7 @@ impl<P: Protocol> Simulation<P> {
         if self.cluster.names().contains(&node) {
             return Ok(());
         }
-        let Some(config) = self.settings.config(node) else {
-            return Ok(());
-        };
-        self.cluster.insert(config.joining());
+        self.cluster.insert(node, true);
         self.clients.nodes = self.cluster.names();
         self.cluster.start(node)
     }
@@ -190,13 +216,15 @@ impl<P: Protocol> Simulation<P> {
         self.cluster.fingerprint.text("healed");
         self.note(None, || EventKind::Healed);
         self.cluster.network.heal();
-        self.cluster.guided_faults = None;
+        self.cluster.release_messages();
+        (self.cluster.guided_faults, self.tactic, self.rests) = (None, None, 0);
+        self.cluster.healed_at = Some(self.cluster.now);
         self.cluster.resume_clocks();
         for node in self.cluster.names() {
             self.cluster.resume(node);
             self.cluster.at_sync(node, None);
             self.cluster.set_slow(node, false);
-            self.cluster.start(node)?;
+            self.cluster.restart(node)?;
         }
         Ok(())
     }

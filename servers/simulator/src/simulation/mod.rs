@@ -3,29 +3,33 @@
 mod clients;
 mod fault_log;
 mod inject;
+mod of_host;
+mod of_protocol;
 mod operator;
+mod recovery;
 mod request_delivery;
 
-use std::any::Any;
-use std::panic::AssertUnwindSafe;
-
-use partita_protocols::{Config, Defect, NodeId, Protocol, Random};
-use rand::{RngExt, SeedableRng};
+use partita_protocols::NodeId;
 
 use self::clients::Clients;
 use self::fault_log::FaultLog;
 pub use self::fault_log::{FaultRecord, Phase};
+pub use self::of_host::{HostRun, HostSettings, simulate_host};
+pub(crate) use self::of_protocol::simulate_with_faults;
+pub use self::of_protocol::{simulate, simulate_with};
 use self::operator::Operator;
+use self::recovery::Recovery;
 use self::request_delivery::Requester;
 use crate::baseline_conditions::Conditions;
 use crate::cluster::Cluster;
 use crate::event::Event;
 use crate::event_queue::{MILLISECOND, Time};
-use crate::load::{self, ClientEvent, Load};
+use crate::host::Host;
+use crate::load::{ClientEvent, Load};
 use crate::options::Options;
-use crate::random_faults::{ClusterView, GuidedFaults, TimedFaults};
+use crate::random_faults::{ClusterView, TacticFaults, TimedFaults, stream};
 use crate::run_result::{Counts, Report, Violation};
-use crate::schedule::{Schedule, Timetable, Turn};
+use crate::schedule::{Entry, Schedule, Timetable, Turn};
 use crate::trace::{EventKind, MessageKinds, Recorder, TraceEvent};
 
 /// Under stress, more pending events than this for each link and client are a flood. A correct protocol has a few.
@@ -48,15 +52,8 @@ pub struct Overrides {
     pub traced: bool,
 }
 
-/// Runs a cluster under faults, all drawn from the seed. Ends at the first violation.
-///
-/// With an impossible configuration, such as no nodes, nothing runs and all counts are zero.
-pub fn simulate<P: Protocol>(seed: u64, options: &Options) -> Report {
-    simulate_with::<P>(seed, options, Overrides::default()).report
-}
-
 /// A run's result, with what is needed to repeat or show it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Recorded {
     /// The result.
     pub report: Report,
@@ -70,109 +67,37 @@ pub struct Recorded {
     pub client_events: Vec<ClientEvent>,
 }
 
-/// Like [`simulate`], with overrides.
-pub fn simulate_with<P: Protocol>(seed: u64, options: &Options, overrides: Overrides) -> Recorded {
-    simulate_with_faults::<P>(seed, options, overrides).0
-}
-
-/// Like [`simulate_with`], and also returns the phases of the faults and the kinds of the messages if the run is traced.
-pub(crate) fn simulate_with_faults<P: Protocol>(
-    seed: u64,
-    options: &Options,
-    overrides: Overrides,
-) -> (Recorded, Vec<FaultRecord>, MessageKinds) {
-    let mut simulation = Simulation::<P>::new(seed, options, overrides);
-    // A core may have assertions of its own. After a panic its state is not used again.
-    let ended = std::panic::catch_unwind(AssertUnwindSafe(|| simulation.run(options)));
-    let virtual_us = simulation.cluster.now;
-    let mut violation = ended.unwrap_or_else(|panic| Err(assertion(&*panic))).err();
-    if let Some(violation) = &mut violation {
-        violation.time_us = virtual_us;
-        simulation.note(violation.node, || EventKind::Violated {
-            property: violation.property.to_owned(),
-            text: violation.what.clone(),
-        });
-    }
-    let (calm_writes, calm_reads) = simulation.calm_counts().unwrap_or_default();
-    let (cluster, clients) = (simulation.cluster, simulation.clients);
-    let counts = Counts {
-        writes: clients.writes,
-        reads: clients.reads,
-        calm_writes,
-        calm_reads,
-        ..cluster.counts
-    };
-    let report = Report {
-        seed,
-        violation,
-        virtual_us,
-        counts,
-        trace: cluster.fingerprint.value(),
-    };
-    let (events, message_kinds) = cluster.recorder.finish();
-    let recorded = Recorded {
-        report,
-        schedule: simulation.timetable.schedule,
-        turns: simulation.turns,
-        events,
-        client_events: clients.record.unwrap_or_default(),
-    };
-    (
-        recorded,
-        simulation.fault_log.unwrap_or_default().records,
-        message_kinds,
-    )
-}
-
-/// The violation for a panic in a core.
-fn assertion(panic: &dyn Any) -> Violation {
-    let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
-    let text = text.or_else(|| panic.downcast_ref::<String>().cloned());
-    let what = text.unwrap_or_else(|| "panic without a message".to_owned());
-    Violation::new("assertion", None, what)
-}
-
 /// If nodes answer each other's answers, every duplicate adds to the messages in flight, and the run would never end.
 fn flood(events_max: usize) -> Violation {
     let what =
         format!("about {events_max} messages are under way at once: do nodes answer each other without end?");
-    Violation::new("bounded traffic", None, what)
+    Violation::new(Violation::BOUNDED_TRAFFIC, None, what)
 }
 
-/// What nodes are configured with.
-struct Settings {
-    /// The initial members.
-    members: Vec<NodeId>,
-    conditions: Conditions,
-    snapshot_entries: u64,
-    lease_reads: bool,
-    jumps_under_leases: bool,
-    defect: Option<&'static Defect>,
+/// The nodes that found the cluster.
+fn founders(options: &Options) -> Vec<NodeId> {
+    let names = (1..=options.nodes).map(|number| NodeId::new(&format!("n{number}")));
+    names.filter_map(Result::ok).collect()
 }
 
-impl Settings {
-    fn config(&self, me: NodeId) -> Option<Config> {
-        let peers = self.members.iter().copied().filter(|&node| node != me);
-        let conditions = &self.conditions;
-        let mut config =
-            Config::new(me, peers, conditions.heartbeat_ticks, conditions.election_ticks).ok()?;
-        config.snapshot_entries = self.snapshot_entries;
-        config.lease_reads = self.lease_reads;
-        config.window = conditions.window;
-        Some(config.with_defect(self.defect))
-    }
-}
-
-struct Simulation<P: Protocol> {
-    cluster: Cluster<P>,
+struct Simulation<H: Host> {
+    cluster: Cluster<H>,
     clients: Clients,
     /// Absent in guided runs, and if a schedule was given.
     faults: Option<TimedFaults>,
+    /// Only in some runs of a user's host, until the faults are healed.
+    tactic: Option<TacticFaults>,
     timetable: Timetable,
-    /// Only in a traced run.
+    /// Only in a traced run, and for a user's host.
     fault_log: Option<FaultLog>,
     operator: Operator,
-    settings: Settings,
+    founders: Vec<NodeId>,
+    conditions: Conditions,
+    clocks_may_jump: bool,
+    /// How many faults keep the clients from sending.
+    rests: u32,
+    /// What a user's host must achieve after the faults. It takes the place of the check of progress.
+    recovery: Option<Recovery>,
     /// The sender of each request, by its number minus one.
     requesters: Vec<Requester>,
     seed: u64,
@@ -189,60 +114,40 @@ struct Simulation<P: Protocol> {
     recovered: bool,
 }
 
-impl<P: Protocol> Simulation<P> {
-    fn new(seed: u64, options: &Options, overrides: Overrides) -> Self {
-        // One stream for each purpose, so that the draws for one don't shift those for another.
-        let random = |stream: u64| {
-            let mut random = Random::seed_from_u64(seed);
-            random.set_stream(stream);
-            random
-        };
-        let members: Vec<NodeId> = (1..=options.nodes)
-            .filter_map(|number| NodeId::new(&format!("n{number}")).ok())
-            .collect();
-        let mut drawn = random(6);
-        let lease_reads = drawn.random_bool(0.5);
-        let fewest_entries = options.snapshot_entries.min(5);
-        let conditions = options.stress.map_or(Conditions::USUAL, |stress| {
-            Conditions::under(stress, options.clients)
-        });
-        let settings = Settings {
-            conditions,
-            snapshot_entries: drawn.random_range(fewest_entries..=options.snapshot_entries),
-            lease_reads: options.lease_reads.unwrap_or(lease_reads),
-            jumps_under_leases: options.jumps_under_leases,
-            defect: options.defect,
-            members: members.clone(),
-        };
-        let load = overrides
-            .load
-            .unwrap_or_else(|| load::of::<P>(options, random(9)));
-        let drift = options.clock_drift_percent;
-        let (faults, guided_faults) = match (&overrides.schedule, options.stress) {
-            (Some(_), _) => (None, None),
-            (None, Some(stress)) => (None, Some(GuidedFaults::new(random(5), stress.election(), drift))),
-            (None, None) => (Some(TimedFaults::new(random(5), drift, options.faulty_ms)), None),
-        };
+impl<H: Host> Simulation<H> {
+    /// A run that draws no faults yet. It has `load` unless the overrides have one.
+    fn new(
+        host: H,
+        seed: u64,
+        options: &Options,
+        conditions: Conditions,
+        overrides: Overrides,
+        load: impl FnOnce() -> Box<dyn Load>,
+    ) -> Self {
+        let (founders, load) = (founders(options), overrides.load.unwrap_or_else(load));
         let mut timetable = Timetable::default();
         timetable.extend(overrides.schedule.unwrap_or_default().0);
-        let mut cluster = Cluster::new(random, conditions.unreliability, drift);
-        for config in members.iter().filter_map(|&node| settings.config(node)) {
-            cluster.insert(config);
-        }
-        cluster.guided_faults = guided_faults;
-        let mut clients = Clients::new(random(4), conditions.behaviour, members, options.clients, load);
+        let mut cluster = Cluster::new(host, seed, conditions, options.clock_drift_percent);
+        founders.iter().for_each(|&node| cluster.insert(node, false));
+        let (random, nodes) = (stream(seed, 4), founders.clone());
+        let mut clients = Clients::new(random, conditions.behaviour, nodes, options.clients, load);
         if overrides.traced {
             cluster.recorder = Recorder::on();
             clients.record = Some(Vec::new());
         }
         Simulation {
             cluster,
-            settings,
             clients,
-            faults,
+            faults: None,
+            tactic: None,
             timetable,
             fault_log: overrides.traced.then(FaultLog::default),
-            operator: Operator::new(random(7), options.nodes, options.spares),
+            operator: Operator::new(stream(seed, 7), options.nodes, options.spares),
+            founders,
+            conditions,
+            clocks_may_jump: true,
+            rests: 0,
+            recovery: None,
             requesters: Vec::new(),
             seed,
             turns: Vec::new(),
@@ -254,8 +159,46 @@ impl<P: Protocol> Simulation<P> {
         }
     }
 
+    /// The result of a run that has `ended` so, with the phases of its faults, the kinds of its messages, and its host.
+    fn finish(mut self, ended: Result<(), Violation>) -> (Recorded, Vec<FaultRecord>, MessageKinds, H) {
+        let (virtual_us, mut violation) = (self.cluster.now, ended.err());
+        if let Some(violation) = &mut violation {
+            violation.time_us = virtual_us;
+            self.note(violation.node, || EventKind::Violated {
+                property: violation.property.to_owned(),
+                text: violation.what.clone(),
+            });
+        }
+        let (calm_writes, calm_reads) = self.calm_counts().unwrap_or_default();
+        let (cluster, clients) = (self.cluster, self.clients);
+        let counts = Counts {
+            writes: clients.writes,
+            reads: clients.reads,
+            calm_writes,
+            calm_reads,
+            ..cluster.counts
+        };
+        let report = Report {
+            seed: self.seed,
+            violation,
+            virtual_us,
+            counts,
+            trace: cluster.fingerprint.value(),
+        };
+        let (events, message_kinds) = cluster.recorder.finish();
+        let recorded = Recorded {
+            report,
+            schedule: self.timetable.schedule,
+            turns: self.turns,
+            events,
+            client_events: clients.record.unwrap_or_default(),
+        };
+        let faults = self.fault_log.unwrap_or_default().records;
+        (recorded, faults, message_kinds, cluster.host)
+    }
+
     fn run(&mut self, options: &Options) -> Result<(), Violation> {
-        if self.settings.members.is_empty() {
+        if self.founders.is_empty() {
             return Ok(());
         }
         for node in self.cluster.names() {
@@ -279,13 +222,23 @@ impl<P: Protocol> Simulation<P> {
             self.cluster.events.after(faults.pause(), Event::NextFault);
         }
         self.after(options.faulty_ms * MILLISECOND, Event::Healed);
-        self.after((options.faulty_ms + options.calm_ms) * MILLISECOND, Event::End);
+        if self.recovery.is_none() {
+            self.after((options.faulty_ms + options.calm_ms) * MILLISECOND, Event::End);
+        }
         self.answer_all();
         let events_max = self.events_max(options);
         while let Some(next) = self.cluster.events.next_time() {
-            if let Some(due) = self.timetable.next_time().filter(|&due| due <= next) {
-                self.cluster.events.advance_to(due);
-                self.cluster.now = due;
+            let fault = self.timetable.next_time().filter(|&due| due <= next);
+            if let Some(due) = self.cluster.host.due().filter(|&due| due < fault.unwrap_or(next)) {
+                self.advance_to(due);
+                H::flush(&mut self.cluster)?;
+                if let Some(recovery) = &mut self.recovery
+                    && recovery.is_over(&self.cluster)?
+                {
+                    return Ok(());
+                }
+            } else if let Some(due) = fault {
+                self.advance_to(due);
                 self.apply_next_fault()?;
             } else {
                 self.cluster.now = next;
@@ -303,12 +256,17 @@ impl<P: Protocol> Simulation<P> {
             if self.cluster.events.len() > events_max {
                 return Err(flood(events_max));
             }
-            if !self.recovered && self.has_made_progress(options) {
+            if !self.recovered && self.recovery.is_none() && self.has_made_progress(options) {
                 self.recovered = true;
-                self.after(self.settings.conditions.settling, Event::End);
+                self.after(self.conditions.settling, Event::End);
             }
         }
         self.check_progress(options)
+    }
+
+    fn advance_to(&mut self, time: Time) {
+        self.cluster.events.advance_to(time);
+        self.cluster.now = time;
     }
 
     /// The number of pending events above which there is a flood.
@@ -349,10 +307,10 @@ impl<P: Protocol> Simulation<P> {
             "in {} ms without faults, {writes} writes and {reads} reads succeeded, but {} of each are expected",
             options.calm_ms, options.calm_operations_min
         );
-        Err(Violation::new("progress", None, what))
+        Err(Violation::new(Violation::PROGRESS, None, what))
     }
 
-    fn handle(&mut self, event: Event<P::Message>) -> Result<(), Violation> {
+    fn handle(&mut self, event: Event<H::Message, H::Event>) -> Result<(), Violation> {
         match event {
             Event::Node { node, event } => self.cluster.handle(node, event)?,
             Event::ClientNext(client) => self.ask(client),
@@ -373,23 +331,40 @@ impl<P: Protocol> Simulation<P> {
                 self.cluster.nodes.remove(&node);
                 self.clients.nodes = self.cluster.names();
             }
-            Event::Healed => self.heal()?,
-            Event::NextFault | Event::End => {}
+            Event::Restart(node) if self.cluster.nodes.get(&node).is_some_and(|it| !it.is_stopped) => {
+                self.cluster.start(node)?;
+            }
+            Event::Healed => {
+                self.heal()?;
+                // Turns fix only the requests among the faults. A recovery needs its own.
+                if self.recovery.is_some() && self.script.take().is_some() {
+                    for client in self.clients.idle() {
+                        self.after(0, Event::ClientNext(client));
+                    }
+                }
+            }
+            Event::NextFault | Event::Restart(_) | Event::End => {}
         }
         Ok(())
     }
 
     fn view(&self) -> ClusterView {
-        let leader = self.cluster.leader();
-        let nodes = self.cluster.names();
-        let members = leader.map_or_else(Vec::new, |leader| self.cluster.members(leader));
+        let (nodes, members) = (self.cluster.names(), self.cluster.members());
+        let all = [&members.voters[..], &members.learners].concat();
         ClusterView {
             now: self.cluster.now,
-            leader,
-            candidates: self.operator.candidates(&nodes, &members),
+            leader: self.cluster.leader(),
+            candidates: self.operator.candidates(&nodes, &all),
             nodes,
-            members,
+            members: members.voters,
+            learners: members.learners,
         }
+    }
+
+    /// Schedules those of these faults that the host's nodes can take.
+    fn schedule(&mut self, mut entries: Vec<Entry>) {
+        entries.retain(|it| self.cluster.host.allows(&it.fault));
+        self.timetable.extend(entries);
     }
 
     /// Draws faults if there is a new leader.
@@ -406,17 +381,32 @@ impl<P: Protocol> Simulation<P> {
 
     /// Draws faults if the last step triggered any.
     fn draw_guided_faults(&mut self) {
+        while let Some(seen) = self.cluster.moments.take() {
+            let Some(chosen) = self
+                .tactic
+                .as_mut()
+                .and_then(|it| it.choose(seen, self.cluster.now))
+            else {
+                continue;
+            };
+            let view = self.view();
+            if let Some(tactic) = &mut self.tactic {
+                let entries = tactic.make(chosen, seen, &view, &mut self.timetable);
+                self.schedule(entries);
+            }
+        }
         let (now, guided) = (self.cluster.now, self.cluster.guided_faults.as_mut());
         let Some(target) = guided.and_then(|guided| guided.take_target(now)) else {
             return;
         };
         let view = self.view();
         if let Some(guided_faults) = &mut self.cluster.guided_faults {
-            self.timetable.extend(guided_faults.draw(&view, target));
+            let entries = guided_faults.draw(&view, target);
+            self.schedule(entries);
         }
     }
 
-    fn after(&mut self, delay: Time, event: Event<P::Message>) {
+    fn after(&mut self, delay: Time, event: Event<H::Message, H::Event>) {
         self.cluster.events.after(delay, event);
     }
 

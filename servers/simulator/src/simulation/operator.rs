@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use partita_protocols::{Administration, NodeId, Random, RequestId};
-use rand::RngExt;
+use rand::{RngExt, SeedableRng};
 
 use crate::event::Outcome;
 use crate::event_queue::{MILLISECOND, Time};
@@ -58,6 +58,11 @@ impl Operator {
     pub(crate) fn established(&self, members: &[NodeId]) -> usize {
         let is_joining = |member| self.joining.values().any(|node| node == member);
         members.iter().filter(|&member| !is_joining(member)).count()
+    }
+
+    /// Restarts all random choices from this seed.
+    pub(crate) fn reseed(&mut self, seed: u64) {
+        self.random = Random::seed_from_u64(seed);
     }
 
     /// How long a request travels.

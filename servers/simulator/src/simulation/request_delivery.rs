@@ -1,17 +1,20 @@
 //! Carries the requests of clients and of the operator to nodes, and the answers back.
 
-use partita_protocols::{Administration, NodeId, Protocol, RequestId};
+use partita_protocols::{Administration, NodeId, RequestId};
 
 use super::Simulation;
 use super::clients::Timeout;
 use crate::event::{Event, NodeEvent, Outcome, Request};
 use crate::event_queue::{MILLISECOND, Time};
+use crate::host::Host;
 use crate::run_result::Violation;
 use crate::schedule::Turn;
 use crate::trace::{EventKind, shortened};
 
 /// How long an idle client waits before it tries again.
 const IDLE: Time = 5 * MILLISECOND;
+
+const NO_LEADER: &str = "there is no leader";
 
 /// Spreads times over seeds. It is odd, so different times give different seeds.
 const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;
@@ -23,24 +26,28 @@ pub(crate) enum Requester {
     Operator,
 }
 
-impl<P: Protocol> Simulation<P> {
+impl<H: Host> Simulation<H> {
     fn new_request(&mut self, requester: Requester) -> RequestId {
         self.requesters.push(requester);
         RequestId(self.requesters.len() as u64)
     }
 
     pub(crate) fn ask(&mut self, client: usize) {
-        if self.clients.is_busy(client) {
+        let now = self.cluster.now;
+        let rests = self.rests > 0 || self.recovery.as_ref().is_some_and(|it| it.rests(now));
+        if self.clients.is_busy(client) || rests {
             // Its turn comes when it is free.
             self.after(IDLE, Event::ClientNext(client));
             return;
         }
         if self.independent_turns {
-            let (now, client) = (self.cluster.now, client as u64 + 1);
+            let client = client as u64 + 1;
             self.clients
                 .reseed(self.seed ^ now.wrapping_mul(SPREAD).wrapping_mul(client));
         }
-        self.clients.find_leader(client, || self.cluster.leaders());
+        self.recovery.iter_mut().for_each(|it| it.note_request(now));
+        let leaders = || self.cluster.leaders().map(|it| it.0).collect();
+        self.clients.find_leader(client, leaders);
         let request = self.new_request(Requester::Client(client));
         let Some((node, asked)) = self.clients.next(client, request, self.cluster.now) else {
             self.after(IDLE, Event::ClientNext(client));
@@ -96,16 +103,45 @@ impl<P: Protocol> Simulation<P> {
     /// Sends an operator's request to the leader. Returns the reason if that is not possible.
     pub(crate) fn ask_leader(&mut self, what: Administration) -> Option<&'static str> {
         let Some(leader) = self.cluster.leader() else {
-            return Some("there is no leader");
+            return Some(NO_LEADER);
         };
         self.administer(leader, what);
+        None
+    }
+
+    /// The same for the request to make a learner of a node that `is_voter`, or else is no member.
+    pub(crate) fn make_learner(&mut self, node: NodeId, is_voter: bool) -> Option<&'static str> {
+        let Some(leader) = self.cluster.leader() else {
+            return Some(NO_LEADER);
+        };
+        let request = self.new_request(Requester::Operator);
+        if !is_voter {
+            let what = Administration::AddMember(node);
+            self.operator.ask(request, what, &mut self.cluster.counts);
+        }
+        self.send_as_operator(
+            leader,
+            request,
+            Request::MakeLearner {
+                request,
+                node,
+                is_voter,
+            },
+        );
         None
     }
 
     pub(crate) fn administer(&mut self, node: NodeId, what: Administration) {
         let request = self.new_request(Requester::Operator);
         self.operator.ask(request, what, &mut self.cluster.counts);
-        let asked = Request::Administer { request, what };
+        self.send_as_operator(node, request, Request::Administer { request, what });
+    }
+
+    fn send_as_operator(&mut self, node: NodeId, request: RequestId, asked: Request) {
+        if self.conditions.draws_locally {
+            self.operator
+                .reseed(self.seed ^ self.cluster.now.wrapping_mul(SPREAD));
+        }
         self.note(Some(node), || EventKind::Asked {
             request: request.0,
             by: "operator".to_owned(),
@@ -146,7 +182,9 @@ impl<P: Protocol> Simulation<P> {
             }
             Some(Requester::Operator) => {
                 let counts = &mut self.cluster.counts;
-                if let Some((delay, node)) = self.operator.settle(request, &outcome, counts) {
+                // Only the library of a host can know when a removed node is no longer needed, so such a node keeps running.
+                let removed = self.operator.settle(request, &outcome, counts);
+                if let Some((delay, node)) = removed.filter(|_| self.recovery.is_none()) {
                     self.after(delay, Event::Retire(node));
                 }
             }

@@ -14,11 +14,10 @@ use std::collections::BTreeSet;
 use rand::RngExt as _;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 
-pub use self::moments::Message;
-use self::moments::{Moment, Moments};
+use self::moments::Moments;
+pub use self::moments::{Message, Moment};
 pub use self::servers::ServerGuide;
-use self::tactics::Move;
-pub use self::tactics::Tactic;
+pub use self::tactics::{Move, Moves, Tactic};
 use crate::faults::{PlannedFault, SEED_SPARE_BITS};
 use crate::possible_fault::ONE_REQUEST;
 use crate::settings::{Settings, Value};

@@ -18,7 +18,7 @@ pub struct Message<'a> {
 
 /// A step at which a fault can do harm. Its *subject* is the candidate or the leader that it is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Moment {
+pub enum Moment {
     /// A node sends a rare broadcast, which it has not sent lately.
     Candidacy,
     /// The first answer to that.

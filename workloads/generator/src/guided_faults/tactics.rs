@@ -14,7 +14,8 @@ use crate::Random;
 
 /// What is done about a moment. A cut also hits the messages that have made the moment, since they are still on their way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Move {
+pub enum Move {
+    /// The moment passes.
     Nothing,
     /// The subject is cut off from all others.
     Isolate,
@@ -30,7 +31,9 @@ pub(super) enum Move {
     Minority,
     /// The sender is killed and started again at once. What it has sent arrives.
     Restart,
+    /// The sender is restarted, and the subject is cut off.
     RestartAndIsolate,
+    /// All nodes are restarted.
     RestartAll,
     /// A follower is removed from the members, and added again.
     Replace,
@@ -41,7 +44,7 @@ pub(super) enum Move {
 }
 
 /// Moves with their weights.
-pub(super) type Moves = &'static [(Move, u32)];
+pub type Moves = &'static [(Move, u32)];
 
 /// For each moment, the moves of which one is drawn.
 #[derive(Debug)]
@@ -51,7 +54,7 @@ pub struct Tactic {
     /// A client waits for its answer, so it takes many to fill the log of a leader that is cut off.
     pub clients_per_node: usize,
     /// The share of cuts that hold messages back, and don't lose them.
-    pub(super) held_percent: u32,
+    pub held_percent: u32,
     candidacy: Moves,
     vote: Moves,
     leadership: Moves,
@@ -68,7 +71,8 @@ impl Tactic {
         TURNS[(seed % TURNS.len() as u64) as usize]
     }
 
-    pub(super) fn for_servers(seed: u64) -> &'static Tactic {
+    /// The same for nodes that report their moments, and may change their members.
+    pub fn for_servers(seed: u64) -> &'static Tactic {
         SERVER_TURNS[(seed % SERVER_TURNS.len() as u64) as usize]
     }
 
@@ -95,7 +99,8 @@ impl Tactic {
             .filter_map(|(is_used, name)| is_used.then_some(name))
     }
 
-    pub(super) fn moves(&self, moment: Moment) -> Moves {
+    /// What may be done at this moment.
+    pub fn moves(&self, moment: Moment) -> Moves {
         match moment {
             Moment::Candidacy => self.candidacy,
             Moment::Vote => self.vote,

@@ -1,4 +1,4 @@
-//! A node's disk: synced writes survive a crash, and so may a prefix of the others.
+//! The disk of a core: synced writes survive a crash, and so may a prefix of the others.
 //!
 //! A crash may tear the last write that reached the disk. Recovery cuts it off, so to a core it looks lost. Bit rot is
 //! detected by a checksum, and the node then does not start, because its promises are unknown.
@@ -7,8 +7,6 @@ use std::sync::Arc;
 
 use partita_protocols::{OnDisk, Random, WriteId};
 use rand::RngExt;
-
-use crate::event_queue::{MILLISECOND, Time};
 
 /// The length and the checksum in front of a record.
 const HEADER_BYTES: usize = 8;
@@ -26,10 +24,6 @@ pub(crate) struct Disk {
     syncing: bool,
     /// Whether it reports writes as durable while they are only in the process's memory (the defect `unsynced-acks`).
     lies: bool,
-    /// A bit has rotted.
-    pub(crate) rotten: bool,
-    /// Syncs take long.
-    pub(crate) slow: bool,
 }
 
 /// A write, on its way to the disk.
@@ -88,23 +82,11 @@ impl Disk {
     }
 
     /// Begins to sync all unsynced writes, unless there are none or a sync is under way. Returns the last write that it
-    /// covers, and its duration.
-    pub(crate) fn begin_sync(&mut self, random: &mut Random) -> Option<(WriteId, Time)> {
-        if self.syncing {
-            return None;
-        }
-        let last = self.unsynced.last()?.0;
+    /// covers.
+    pub(crate) fn begin_sync(&mut self) -> Option<WriteId> {
+        let last = self.unsynced.last().filter(|_| !self.syncing)?.0;
         self.syncing = true;
-        let duration = if self.lies {
-            1_500 * MILLISECOND
-        } else if self.slow {
-            random.random_range(50 * MILLISECOND..400 * MILLISECOND)
-        } else if random.random_bool(0.01) {
-            random.random_range(20 * MILLISECOND..150 * MILLISECOND)
-        } else {
-            random.random_range(MILLISECOND / 2..5 * MILLISECOND)
-        };
-        Some((last, duration))
+        Some(last)
     }
 
     /// Ends a sync: all writes up to this one are durable.
@@ -176,9 +158,9 @@ mod tests {
             let mut random = Random::seed_from_u64(seed);
             let mut disk = Disk::default();
             disk.append(WriteId(1), vec![1]);
-            let (last, _) = disk.begin_sync(&mut random).expect("something to sync");
+            let last = disk.begin_sync().expect("something to sync");
             disk.append(WriteId(2), vec![2]);
-            assert_eq!(disk.begin_sync(&mut random), None, "one at a time");
+            assert_eq!(disk.begin_sync(), None, "one at a time");
             disk.append(WriteId(3), vec![3]);
             disk.append(WriteId(4), vec![4]);
             disk.end_sync(last);

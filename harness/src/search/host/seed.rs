@@ -1,0 +1,182 @@
+//! Runs one scenario on a host, and has it judged.
+
+use std::collections::BTreeMap;
+use std::time::SystemTime;
+
+use anyhow::{Context, anyhow};
+use humantime::format_rfc3339_seconds;
+use partita_checker::Model;
+use partita_history::{History, OpEvent, printable};
+use partita_simulator::schedule::Fault;
+use partita_simulator::{HostRun, HostSettings, Overrides, Phase, Scenario, simulate_host};
+use partita_stored_run::Summary;
+use partita_stored_run::evidence::Evidence;
+use partita_stored_run::node_record::NodeRecord;
+
+use super::process::{End, Process};
+use super::{Hosted, WORKLOAD, evidence};
+use crate::judge::trace_file::Trace;
+use crate::judge::violations::{self, Violation};
+use crate::simulate::run_directory;
+use crate::triage::signature::Signature;
+use crate::triage::trigger::{Need, Trigger, without_milder};
+use crate::triage::{Case, known};
+
+/// A host that is started when it is needed, and again after each crash.
+pub(crate) struct Runner<'a> {
+    pub(crate) hosted: &'a Hosted,
+    process: Option<Process>,
+}
+
+/// A run with its verdict.
+pub(crate) struct Judged {
+    /// With the faults that it drew.
+    pub(crate) scenario: Scenario,
+    pub(crate) run: HostRun,
+    pub(super) operations: Vec<OpEvent>,
+    pub(super) evidence: Evidence,
+    pub(super) record: NodeRecord,
+    pub(crate) summary: Summary,
+    /// In the order of time.
+    violations: Vec<Violation>,
+    /// The invariants that its trace had the events for, and those that it had not.
+    pub(super) checked: Vec<&'static str>,
+    pub(super) unchecked: Vec<&'static str>,
+    /// What was wrong with the host, if it hung or wrote nonsense. The run is judged up to there.
+    pub(crate) error: Option<String>,
+}
+
+impl<'a> Runner<'a> {
+    pub(crate) fn new(hosted: &'a Hosted) -> Runner<'a> {
+        Runner { hosted, process: None }
+    }
+
+    /// The optional commands of the host.
+    pub(crate) fn commands(&mut self) -> anyhow::Result<Vec<String>> {
+        let process = self.process.take().map_or_else(|| Process::start(&self.hosted.host), Ok)?;
+        Ok(self.process.insert(process).commands.clone())
+    }
+
+    /// Runs a seed, which draws its faults. A run that is `traced` also has its messages and logs.
+    pub(crate) fn seed(&mut self, seed: u64, traced: bool) -> anyhow::Result<Judged> {
+        let overrides = Overrides {
+            traced,
+            ..Overrides::default()
+        };
+        self.run(&self.hosted.draw(seed), overrides)
+    }
+
+    pub(crate) fn replay(&mut self, scenario: &Scenario, traced: bool) -> anyhow::Result<Judged> {
+        self.run(scenario, Overrides { traced, ..scenario.overrides() })
+    }
+
+    /// # Errors
+    /// When the host can't be started, or the run can't be judged.
+    pub(super) fn run(&mut self, scenario: &Scenario, overrides: Overrides) -> anyhow::Result<Judged> {
+        let (hosted, commands, none) = (self.hosted, self.commands()?, BTreeMap::new());
+        let mut process = self.process.take().context("the host is gone")?;
+        let settings = HostSettings {
+            commands: &commands,
+            variables: scenario.host.as_ref().map_or(&none, |it| &it.variables),
+            without_faults: &hosted.host.without_faults,
+            recovery_limit_ms: u64::try_from(hosted.recovery_limit().as_millis())?,
+        };
+        process.clear_errors();
+        let run = simulate_host(&mut process, settings, scenario.seed, &scenario.options, overrides);
+        let (mut crash, mut error) = (None, None);
+        match run.recorded.report.violation.as_ref().map(|it| (it.property, &it.what)) {
+            Some((partita_simulator::Violation::PIPE, _)) => match process.end() {
+                End::Crashed(status, errors) => crash = Some(evidence::crash(&run, status, &errors)),
+                End::Broken(why) => error = Some(why),
+            },
+            Some((partita_simulator::Violation::NONSENSE, what)) => {
+                error = Some(anyhow!("the host wrote {} (docs/reference/hosts.md)", printable(what)));
+            }
+            _ => self.process = Some(process),
+        }
+        let scenario = Scenario {
+            schedule: run.recorded.schedule.clone(),
+            ..scenario.clone()
+        };
+        let (evidence, record) = evidence::of_run(hosted, &scenario, &run, crash);
+        let operations = evidence::operations(&run);
+        let history = History::from_events(run_directory::events(&operations, &run.faults))?;
+        let trace = (!run.trace.is_empty()).then(|| Trace::of_text(&run.trace)).transpose()?;
+        let report = trace.as_ref().map(|it| &it.report);
+        if let Some((line, why)) = report.and_then(|it| it.malformed.as_ref()) {
+            let line = run.trace.lines().nth(usize::try_from(*line)? - 1).unwrap_or_default();
+            let (line, why) = (printable(line), printable(why));
+            error.get_or_insert(anyhow!("the host wrote the event `{line:.300}`, which can't be read: {why}"));
+        }
+        let checked = report.map(|it| it.checked.clone()).unwrap_or_default();
+        let unchecked = report.iter().flat_map(|it| &it.unchecked).map(|it| it.0).collect();
+        let model = Model::by_name(WORKLOAD).context("there is no model of lists")?;
+        let summary = crate::judge::judge_in_memory(&evidence, &history, (&record, trace), model)?;
+        Ok(Judged {
+            violations: violations::in_order(&evidence, &summary, WORKLOAD),
+            error: error.map(|it| format!("in seed {}, {it:#}", scenario.seed)),
+            scenario,
+            run,
+            operations,
+            evidence,
+            record,
+            summary,
+            checked,
+            unchecked,
+        })
+    }
+}
+
+impl Judged {
+    /// Whether the host did exactly the same in both.
+    pub(crate) fn is_like(&self, other: &Judged) -> bool {
+        self.run.recorded.report.trace == other.run.recorded.report.trace
+    }
+
+    /// Its violation with this signature, unless another can have caused that.
+    pub(super) fn finding(&self, signature: &Signature) -> Option<&Violation> {
+        (self.violations.iter()).find(|it| it.is_finding() && it.signature == *signature)
+    }
+
+    /// A case for each finding, so that a known one hides no other.
+    pub(crate) fn cases(&self, hosted: &Hosted) -> Vec<Case> {
+        let now = || format_rfc3339_seconds(SystemTime::now()).to_string();
+        let case = |it: &Violation| {
+            let mut case = Case {
+                symptom: it.signature.line(),
+                is_telling: it.signature.is_telling(),
+                trigger: self.trigger(hosted, it),
+                signature: it.signature.clone(),
+                site: it.site.clone(),
+                anomalies: vec![it.name.clone()],
+                story: it.story.clone(),
+                object: WORKLOAD.into(),
+                workload: WORKLOAD.into(),
+                is_simulated: true,
+                count: 1,
+                recent: 1,
+                first_seen: now(),
+                last_seen: now(),
+                ..Case::default()
+            };
+            case.known = known::note(&hosted.suppressions, &case);
+            case
+        };
+        let findings = violations::findings(&self.violations).into_iter();
+        let with_followed = |(first, followed): (_, Vec<_>)| Case {
+            followed: followed.into_iter().map(case).collect(),
+            ..case(first)
+        };
+        findings.map(with_followed).collect()
+    }
+
+    /// What the run had until this violation.
+    fn trigger(&self, hosted: &Hosted, violation: &Violation) -> Trigger {
+        let until_us = violation.site.latest().map_or(u64::MAX, |it| it / 1_000);
+        let faults = self.run.faults.iter();
+        let faults = faults.filter(|it| it.phase == Phase::Injected && it.time_us <= until_us && it.fault != Fault::Rest);
+        let faults = faults.map(|it| Need::Fault(it.fault.family().into()));
+        let values = hosted.unusual(&self.scenario).map(|(name, value)| Need::Variable(format!("{name}={value}")));
+        without_milder(&faults.chain(values).collect())
+    }
+}

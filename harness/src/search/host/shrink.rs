@@ -1,0 +1,103 @@
+//! Shrinks the scenario of a finding: its faults, its requests, its length and its unusual variables.
+
+use std::cell::RefCell;
+
+use partita_history::{clock, counted};
+use partita_simulator::schedule::Fault;
+use partita_simulator::{Options, Overrides, Recorded, Report, Scenario, Violation, minimize};
+
+use super::seed::Runner;
+use crate::triage::signature::Signature;
+
+/// The runs for each pass over the faults and the requests.
+const RUNS_MAX: u64 = 2_000;
+/// Another value changes all that the nodes do, so each is tried with this many seeds.
+const SEEDS_FOR_VALUE: u64 = 24;
+
+/// A scenario that has the same finding, as small as it gets until `is_over`. If the host fails, it is as small as it was by then.
+pub(crate) fn shrink(
+    runner: &mut Runner<'_>,
+    scenario: &Scenario,
+    signature: &Signature,
+    is_over: &dyn Fn() -> bool,
+) -> Scenario {
+    let (hosted, runner) = (runner.hosted, RefCell::new(Some(runner)));
+    // For `minimize`, a run violates a property if it has the finding.
+    let run = |scenario: &Scenario, overrides| {
+        let mut runner = runner.borrow_mut();
+        let judged = runner.as_mut().filter(|_| !is_over()).and_then(|it| it.run(scenario, overrides).ok());
+        let Some(judged) = judged.filter(|it| it.error.is_none()) else {
+            *runner = None;
+            return nothing_found(scenario.seed);
+        };
+        let end_us = judged.run.recorded.report.virtual_us;
+        let violation = judged.finding(signature).map(|it| Violation {
+            time_us: it.site.latest().map_or(end_us, |it| it / 1_000),
+            property: "finding",
+            node: None,
+            what: String::new(),
+        });
+        let mut recorded = judged.run.recorded;
+        recorded.report.violation = violation;
+        recorded
+    };
+    let smaller = |scenario: Scenario| {
+        let run = |seed, options: &Options, overrides: Overrides| {
+            let options = options.clone();
+            Ok::<_, std::convert::Infallible>(run(&Scenario { seed, options, ..scenario.clone() }, overrides))
+        };
+        let Ok(small) = minimize(&scenario, RUNS_MAX, &run);
+        small.map_or(scenario.clone(), |it| it.0)
+    };
+    let small = smaller(scenario.clone());
+    let mut best = small.clone();
+    for (name, _) in hosted.unusual(&small) {
+        let mut usual = best.clone();
+        usual.host.iter_mut().for_each(|it| drop(it.variables.remove(name)));
+        let usual = hosted.adopt(usual);
+        let seeds = (0..SEEDS_FOR_VALUE).map(|it| usual.seed.wrapping_add(it));
+        let mut candidates = seeds.map(|seed| Scenario { seed, ..usual.clone() });
+        best = (candidates.find(|it| run(it, it.overrides()).report.violation.is_some())).unwrap_or(best);
+    }
+    if best == small { small } else { smaller(best) }
+}
+
+fn nothing_found(seed: u64) -> Recorded {
+    Recorded {
+        report: Report {
+            seed,
+            violation: None,
+            virtual_us: 0,
+            counts: Default::default(),
+            trace: 0,
+        },
+        schedule: Default::default(),
+        turns: Vec::new(),
+        events: Vec::new(),
+        client_events: Vec::new(),
+    }
+}
+
+/// A line with the size of a shrunk scenario, and one for each fault.
+pub(crate) fn steps(scenario: &Scenario) -> Vec<String> {
+    let mut entries = Vec::from_iter(&scenario.schedule.0);
+    entries.sort_by_key(|it| it.at_us);
+    let healed_us = scenario.options.faulty_ms * 1_000;
+    let faults = entries.into_iter().map(|it| {
+        let at = clock(it.at_us * 1_000, 3);
+        let is_instant = matches!(it.fault, Fault::Transfer(_) | Fault::Snapshot(_));
+        match it.for_us == 0 || is_instant {
+            true => format!("{at}: {}", it.fault),
+            false => format!("{at}: {}, until {}", it.fault, clock(healed_us.min(it.at_us + it.for_us) * 1_000, 3)),
+        }
+    });
+    let requests = scenario.turns.as_ref().map(|it| format!(" and {}", counted(it.len() as u64, "request")));
+    let start = format!(
+        "{} at first, {}{} until {}",
+        counted(scenario.options.nodes as u64, "voter"),
+        counted(scenario.schedule.0.len() as u64, "fault"),
+        requests.unwrap_or_default(),
+        clock(healed_us * 1_000, 3)
+    );
+    [start].into_iter().chain(faults).collect()
+}

@@ -1,0 +1,124 @@
+//! What the nodes of a user's host must achieve once the faults are healed: catch up while the clients rest, serve, and catch up again.
+//!
+//! The rest comes first, because the next write would hide a leader that leaves a follower behind.
+
+use partita_protocols::NodeId;
+
+use crate::cluster::Cluster;
+use crate::event_queue::{MILLISECOND, Time};
+use crate::host::Host;
+use crate::run_result::Violation;
+
+/// So many appends, and so many reads, must succeed.
+const SUCCESSES: u64 = 2;
+/// Clients that are not served wait for this part of the time that they have tried, so that a stuck cluster costs few steps.
+const BACKOFF_ONE_IN: Time = 16;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Stage {
+    Faults,
+    FirstRest,
+    Service,
+    LastRest,
+}
+
+#[derive(Debug)]
+pub(super) struct Recovery {
+    /// How long each stage may take.
+    limit: Time,
+    stage: Stage,
+    since: Time,
+    next_request: Time,
+    /// The highest position of a leader in the first half of a rest. A member has had the second half to reach it.
+    due_position: u64,
+}
+
+impl Recovery {
+    pub(super) fn new(limit: Time) -> Recovery {
+        Recovery {
+            limit,
+            stage: Stage::Faults,
+            since: 0,
+            next_request: 0,
+            due_position: 0,
+        }
+    }
+
+    /// Whether clients must not send now.
+    pub(super) fn rests(&self, now: Time) -> bool {
+        matches!(self.stage, Stage::FirstRest | Stage::LastRest) || now < self.next_request
+    }
+
+    pub(super) fn note_request(&mut self, now: Time) {
+        if self.stage == Stage::Service {
+            self.next_request = now + (now - self.since) / BACKOFF_ONE_IN;
+        }
+    }
+
+    /// Goes on to the next stage if the cluster has achieved this one. Returns whether it has achieved all.
+    pub(super) fn is_over<H: Host>(&mut self, cluster: &Cluster<H>) -> Result<bool, Violation> {
+        let stage = self.stage;
+        let next = match stage {
+            Stage::Faults if cluster.healed_at.is_some() => Stage::FirstRest,
+            Stage::FirstRest if self.has_rested(cluster)? => Stage::Service,
+            Stage::Service if self.has_served(cluster)? => Stage::LastRest,
+            Stage::LastRest => return self.has_rested(cluster),
+            _ => return Ok(false),
+        };
+        (self.stage, self.since, self.due_position) = (next, cluster.now, 0);
+        Ok(false)
+    }
+
+    fn has_served<H: Host>(&self, cluster: &Cluster<H>) -> Result<bool, Violation> {
+        let (writes, reads) = (cluster.counts.calm_writes, cluster.counts.calm_reads);
+        let has_served = writes.min(reads) >= SUCCESSES;
+        if has_served || cluster.now - self.since < self.limit {
+            return Ok(has_served);
+        }
+        let lacking = match (writes.min(SUCCESSES), reads.min(SUCCESSES)) {
+            (0, 0) => "no append and no read",
+            (0, _) => "no append",
+            (_, 0) => "no read",
+            (SUCCESSES, _) => "only one read",
+            _ => "only one append",
+        };
+        let leaders = Vec::from_iter(cluster.leaders().map(|it| it.0.to_string()));
+        let leads = match &leaders[..] {
+            [] => "no node leads".to_owned(),
+            [leader] => format!("{leader} leads"),
+            _ => format!("{} lead", leaders.join(" and ")),
+        };
+        let what = format!("{lacking} succeeded in {}, and {leads}", self.limit_in_words());
+        Err(Violation::new(Violation::PROGRESS, None, what))
+    }
+
+    /// Whether all members have the leader's position, or nothing says that they should.
+    fn has_rested<H: Host>(&mut self, cluster: &Cluster<H>) -> Result<bool, Violation> {
+        let waited = cluster.now - self.since;
+        let position = |id: NodeId| Some(cluster.nodes.get(&id)?.present_status()?.applied);
+        let Some(leaders) = cluster.leader().and_then(position) else {
+            // It may take a request to cause an election.
+            return Ok(waited >= self.limit / 4 && self.due_position == 0 || waited >= self.limit);
+        };
+        if waited < self.limit / 2 {
+            self.due_position = self.due_position.max(leaders);
+        }
+        let members = cluster.members();
+        let all = members.voters.iter().chain(&members.learners);
+        let Some((last, id)) = all.filter_map(|&id| Some((position(id)?, id))).min() else {
+            return Ok(true);
+        };
+        if waited >= self.limit && last < self.due_position.min(leaders) {
+            let what = format!(
+                "{id} is still at position {last} after {} without requests, and the leader is at {leaders}",
+                self.limit_in_words()
+            );
+            return Err(Violation::new(Violation::CATCHING_UP, Some(id), what));
+        }
+        Ok(last >= leaders || waited >= self.limit)
+    }
+
+    fn limit_in_words(&self) -> String {
+        format!("{} s", (self.limit / MILLISECOND) as f64 / 1e3)
+    }
+}
