@@ -22,7 +22,8 @@ type stableStore struct {
 	// The library stores a vote as an address, while the trace needs an id. This maps the one to the other.
 	ids sync.Map
 	// Heartbeats store terms from other goroutines, and the lines must have the order of the writes.
-	storingTerm sync.Mutex
+	// This lock is a channel, because a host hangs while a goroutine waits for a sync.Mutex that is held across a write.
+	storingTerm chan struct{}
 }
 
 // candidate is an event that only this wrapper reads. After a restart, no stored configuration need have the address of the stored vote.
@@ -32,7 +33,7 @@ type candidate struct {
 }
 
 func newStableStore(file *trace.File, store raft.StableStore) *stableStore {
-	s := &stableStore{StableStore: store, file: file}
+	s := &stableStore{StableStore: store, file: file, storingTerm: make(chan struct{}, 1)}
 	for _, known := range trace.Earlier[candidate](file, "candidate") {
 		s.ids.Store(string(known.Address), known.ID)
 	}
@@ -42,7 +43,7 @@ func newStableStore(file *trace.File, store raft.StableStore) *stableStore {
 // meet notes the id of a node before it can get a vote.
 func (s *stableStore) meet(address []byte, id string) {
 	if id != "" && id != s.idAt(address) {
-		s.file.Line("candidate").Value("address", address).Value("id", id).Write()
+		s.file.Line("candidate").Value("address", address).Value("id", id).WriteAndKeep()
 		s.ids.Store(string(address), id)
 	}
 }
@@ -56,8 +57,8 @@ func (s *stableStore) idAt(address []byte) string {
 
 func (s *stableStore) SetUint64(key []byte, value uint64) error {
 	if string(key) == termKey {
-		s.storingTerm.Lock()
-		defer s.storingTerm.Unlock()
+		s.storingTerm <- struct{}{}
+		defer func() { <-s.storingTerm }()
 	}
 	if err := s.StableStore.SetUint64(key, value); err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"math"
 	"os"
 	"sync/atomic"
@@ -13,7 +14,9 @@ import (
 
 // File is one node's handle on the trace. Several goroutines may use it at once.
 type File struct {
-	file   *os.File
+	lines  io.Writer
+	name   string // This is Partita's name for the node.
+	sink   *Sink  // This is nil in a real process.
 	prefix string
 	reads  atomic.Uint64
 }
@@ -21,17 +24,22 @@ type File struct {
 // Open opens the trace for the node that its peers know by this text or number. It returns nil if no trace is wanted.
 // The group is empty unless the process has several.
 func Open(group string, node any) *File {
-	path := os.Getenv("PARTITA_TRACE")
-	if path == "" {
+	f := &File{sink: starting.Load()}
+	if f.sink != nil {
+		f.lines, f.name = f.sink.lines, f.sink.Name
+	} else if path := os.Getenv("PARTITA_TRACE"); path != "" {
+		file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o666)
+		Check(err)
+		f.lines, f.name = file, os.Getenv("PARTITA_NODE")
+	} else {
 		return nil
 	}
-	file, err := os.OpenFile(path, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o666)
-	Check(err)
 	prefix := `{"n":` + string(encode(node))
 	if group != "" {
 		prefix += `,"group":` + string(encode(group))
 	}
-	return &File{file: file, prefix: prefix + `,"e":"`}
+	f.prefix = prefix + `,"e":"`
+	return f
 }
 
 // Check ends the process on an error, since a missing line could convict a correct node. A panic would not do, as it can be recovered.
@@ -45,15 +53,15 @@ func Check(err error) {
 // Line begins an event of this kind.
 func (f *File) Line(kind string) *Line {
 	line := spareLines.Get().(*Line)
-	line.file, line.text = f.file, line.text[:0]
+	line.file, line.text = f, line.text[:0]
 	return line.raw(f.prefix).raw(kind).raw(`"`)
 }
 
 // Start begins the first event of a process.
 func (f *File) Start() *Line {
 	line := f.Line("start").Number("version", 1)
-	if name := os.Getenv("PARTITA_NODE"); name != "" {
-		line.Value("node", name)
+	if f.name != "" {
+		line.Value("node", f.name)
 	}
 	return line
 }
@@ -71,13 +79,13 @@ func (f *File) Serve(id, appliedIndex, term uint64) *Line {
 }
 
 // Earlier returns the events of this kind that the node has written so far, also in earlier processes.
+// In a host, it finds only those that were written with WriteAndKeep.
 func Earlier[Event any](f *File, kind string) (events []Event) {
-	file, err := os.Open(f.file.Name())
-	Check(err)
-	defer file.Close()
+	written := f.reopen()
+	defer written.Close()
 	prefix := []byte(f.prefix + kind + `"`)
-	lines := bufio.NewScanner(file)
-	lines.Buffer(make([]byte, 1<<16), math.MaxInt)
+	lines := bufio.NewScanner(written)
+	lines.Buffer(nil, math.MaxInt)
 	for lines.Scan() {
 		if !bytes.HasPrefix(lines.Bytes(), prefix) {
 			continue
@@ -90,4 +98,13 @@ func Earlier[Event any](f *File, kind string) (events []Event) {
 	}
 	Check(lines.Err())
 	return events
+}
+
+func (f *File) reopen() io.ReadCloser {
+	if f.sink != nil {
+		return io.NopCloser(bytes.NewReader(f.sink.keptLines()))
+	}
+	file, err := os.Open(f.lines.(*os.File).Name())
+	Check(err)
+	return file
 }

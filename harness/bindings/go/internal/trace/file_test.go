@@ -11,7 +11,7 @@ import (
 func TestALostLineEndsTheProcess(t *testing.T) {
 	if os.Getenv("LOSE_A_LINE") != "" {
 		trace := Open("", "a")
-		trace.file.Close()
+		trace.lines.(*os.File).Close()
 		trace.Start().Write()
 		return
 	}

@@ -3,14 +3,13 @@ package trace
 import (
 	"encoding/json"
 	"hash/crc32"
-	"os"
 	"strconv"
 	"sync"
 )
 
 // Line is an event that is not written yet. It formats numbers and entries without reflection, since every command passes here.
 type Line struct {
-	file *os.File
+	file *File
 	text []byte
 }
 
@@ -58,9 +57,17 @@ func Entries[E any](l *Line, entries []E, describe func(E) Entry) *Line {
 
 // Write appends the line in one call, so that it does not mix with those of other nodes. The line must not be used again.
 func (l *Line) Write() {
-	_, err := l.file.Write(l.raw("}\n").text)
+	_, err := l.file.lines.Write(l.raw("}\n").text)
 	Check(err)
 	spareLines.Put(l)
+}
+
+// WriteAndKeep is Write for a line that Earlier has to find.
+func (l *Line) WriteAndKeep() {
+	if sink := l.file.sink; sink != nil {
+		sink.keep(string(l.text) + "}\n")
+	}
+	l.Write()
 }
 
 func (l *Line) entry(entry Entry) *Line {

@@ -1,0 +1,34 @@
+package main
+
+import _ "embed"
+
+// edit replaces a text that must be in a file of the standard library exactly once.
+type edit struct{ file, old, new string }
+
+var edits = []edit{
+	// A bubble has its own random numbers.
+	{"runtime/synctest.go", "type synctestBubble struct {", "type synctestBubble struct {\nseed, draws uint64"},
+	// They choose among the ready cases of a select, order timers that are due together, and feed math/rand/v2.
+	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "uint32(bubbleDraw()>>32) % uint32(norder+1)"},
+	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(bubbleDraw())"},
+	{"math/rand/v2/rand.go", "//go:linkname runtime_rand runtime.rand", "//go:linkname runtime_rand runtime.bubbleDraw"},
+
+	// The order of a map depends on the seed and the time. It uses up no draw, since only the first run of a process fills the caches.
+	{"runtime/rand.go", "func rand() uint64 {", "func rand() uint64 {\nif b := getg().bubble; b != nil { return scramble(b.seed ^ uint64(b.now)) }"},
+	// Hashes are the same in each process.
+	{"runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(scramble(uint64(i)))"},
+	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = scramble(uint64(i))"},
+
+	// A goroutine runs until it waits, however slow the machine is.
+	{"runtime/proc.go", "const forcePreemptNS = 10 * 1000 * 1000", "const forcePreemptNS = 1 << 60"},
+	// The global queue of goroutines gets its turn when the local one is empty, and not by a count that earlier runs have moved.
+	{"runtime/proc.go", "if pp.schedtick%61 == 0 && !sched.runq.empty() {", "if gomaxprocs > 1 && pp.schedtick%61 == 0 && !sched.runq.empty() {"},
+}
+
+//go:embed additions/runtime.go.txt
+var runtimeAddition string
+
+// additions are new files of the standard library.
+var additions = map[string]string{
+	"runtime/partita.go": runtimeAddition,
+}

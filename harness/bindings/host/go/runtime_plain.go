@@ -1,0 +1,6 @@
+//go:build !partita_edited_runtime
+
+package host
+
+// seedRuntime can do nothing after a plain `go build`, so seeds do not repeat.
+func seedRuntime(uint64) {}
