@@ -2,7 +2,6 @@ package main
 
 import (
 	"encoding/json"
-	"log"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -10,6 +9,10 @@ import (
 )
 
 func (n *node) apply(entries []*raftpb.Entry) {
+	if len(entries) == 0 {
+		return
+	}
+	n.outside.mayStall()
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	for _, entry := range entries {
@@ -21,13 +24,15 @@ func (n *node) apply(entries []*raftpb.Entry) {
 		case entry.GetType() == raftpb.EntryConfChangeV2:
 			n.applyChange(entry, decoded(entry, new(raftpb.ConfChangeV2)))
 		case len(entry.GetData()) > 0:
-			id, result := n.state.apply(entry.GetData())
-			if client, ok := n.waiting.LoadAndDelete(id); ok {
-				client.(chan any) <- result
+			id, list := n.state.apply(entry.GetData())
+			if results, ok := n.proposals[id]; ok {
+				delete(n.proposals, id)
+				results <- list
 			}
 		}
 	}
 	n.answerReads()
+	n.outside.statusChanged()
 }
 
 func decoded[Change proto.Message](entry *raftpb.Entry, change Change) Change {
@@ -45,6 +50,7 @@ func (n *node) applyChange(entry *raftpb.Entry, change raftpb.ConfChangeI) {
 			n.state.Retired = append(n.state.Retired, step.GetNodeId())
 		}
 	}
+	n.announceMembers()
 }
 
 // install takes a snapshot from the leader, unless it is empty.
@@ -55,8 +61,10 @@ func (n *node) install(snapshot *raftpb.Snapshot) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	n.restore(snapshot)
-	log.Printf("installed a snapshot at index %d", n.applied)
+	n.logger.Infof("installed a snapshot at index %d", n.applied)
+	n.announceMembers()
 	n.answerReads()
+	n.outside.statusChanged()
 }
 
 func (n *node) restore(snapshot *raftpb.Snapshot) {
@@ -69,14 +77,12 @@ func (n *node) restore(snapshot *raftpb.Snapshot) {
 
 // snapshotIfDue needs no lock, since only its own goroutine writes what it reads. A new member refuses any snapshot that does not list it.
 func (n *node) snapshotIfDue() {
-	if n.hasNewMember || n.applied-n.snapshotIndex >= *snapshotEvery {
-		n.takeSnapshot()
+	if n.hasNewMember || n.applied-n.snapshotIndex >= n.snapshotEvery {
+		n.withStorage(n.takeSnapshot)
 	}
 }
 
 func (n *node) takeSnapshot() {
-	n.storing.Lock()
-	defer n.storing.Unlock()
 	// A snapshot from the leader may be stored already, and wait to be installed. A stopped Node has returned no members.
 	if n.applied <= must(n.storage.Snapshot()).GetMetadata().GetIndex() || len(n.members.GetVoters()) == 0 {
 		return
@@ -87,7 +93,7 @@ func (n *node) takeSnapshot() {
 	n.tracer.SavedSnapshot(snapshot)
 	n.tracer.Compacted(n.applied)
 	// Some entries stay in memory, so that a follower which is a little behind needs no snapshot.
-	if kept := *snapshotEvery / 2; n.applied >= must(n.storage.FirstIndex())+kept {
+	if kept := n.snapshotEvery / 2; n.applied >= must(n.storage.FirstIndex())+kept {
 		check(n.storage.Compact(n.applied - kept))
 	}
 	n.mutex.Lock()

@@ -3,9 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net/http"
 	"strconv"
 	"time"
@@ -13,18 +11,15 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// The library does not say when a proposal is lost, so every request has a limit.
 const requestTimeout = 2 * time.Second
 
-var errRefused = errors.New("refused")
-
-func (n *node) routes() http.Handler {
+func (s *server) routes() http.Handler {
 	routes := http.NewServeMux()
-	routes.Handle("GET /lists/{key}", handler(n.list))
-	routes.Handle("POST /lists/{key}", handler(n.list))
-	routes.Handle("GET /status", handler(n.status))
-	routes.Handle("POST /cluster/snapshot", handler(n.snapshot))
-	routes.Handle("POST /cluster/{action}", handler(n.change))
+	routes.Handle("GET /lists/{key}", handler(s.read))
+	routes.Handle("POST /lists/{key}", handler(s.append))
+	routes.Handle("GET /status", handler(s.status))
+	routes.Handle("POST /cluster/snapshot", handler(s.snapshot))
+	routes.Handle("POST /cluster/{action}", handler(s.change))
 	return routes
 }
 
@@ -36,7 +31,7 @@ func (h handler) ServeHTTP(response http.ResponseWriter, request *http.Request) 
 	switch result, err := h(request.WithContext(ctx)); {
 	case err == nil:
 		json.NewEncoder(response).Encode(result)
-	case errors.Is(err, raft.ErrProposalDropped), errors.Is(err, errRefused):
+	case hadNoEffect(err):
 		// This status promises that nothing happened.
 		http.Error(response, err.Error(), http.StatusMisdirectedRequest)
 	default:
@@ -44,71 +39,35 @@ func (h handler) ServeHTTP(response http.ResponseWriter, request *http.Request) 
 	}
 }
 
-func (n *node) list(request *http.Request) (any, error) {
-	// The library would drop a read without a word, and let a proposal wait.
-	if n.raft.Status().Lead == raft.None {
-		return nil, fmt.Errorf("%w: no leader is known", errRefused)
-	}
-	call := command{Key: request.PathValue("key")}
-	if request.Method == http.MethodPost {
-		if err := json.NewDecoder(request.Body).Decode(&call.Value); err != nil {
-			return nil, err
-		}
-	} else if *reads != "log" {
-		return n.readByIndex(request.Context(), call.Key)
-	}
-	return n.execute(request.Context(), call)
-}
-
-func (n *node) execute(ctx context.Context, call command) (any, error) {
-	call.ID = rand.Uint64()
-	results := make(chan any, 1)
-	n.waiting.Store(call.ID, results)
-	defer n.waiting.Delete(call.ID)
-	if err := n.raft.Propose(ctx, must(json.Marshal(call))); err != nil {
+func (s *server) append(request *http.Request) (any, error) {
+	var value json.RawMessage
+	if err := json.NewDecoder(request.Body).Decode(&value); err != nil {
 		return nil, err
 	}
-	return awaited(ctx, results)
+	// Marshal puts the value on one line.
+	_, err := s.node.call(request.Context(), command{key: request.PathValue("key"), value: string(must(json.Marshal(value)))})
+	return nil, err
 }
 
-func awaited(ctx context.Context, results <-chan any) (any, error) {
-	select {
-	case result := <-results:
-		return result, nil
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+func (s *server) read(request *http.Request) (any, error) {
+	list, err := s.node.call(request.Context(), command{key: request.PathValue("key")})
+	return json.RawMessage(list), err
 }
 
-func (n *node) snapshot(request *http.Request) (any, error) {
-	done := make(chan any)
-	n.applies <- func() {
-		n.takeSnapshot()
-		close(done)
-	}
-	return awaited(request.Context(), done)
+func (s *server) snapshot(request *http.Request) (any, error) {
+	return nil, s.node.snapshot(request.Context())
 }
 
-func (n *node) change(request *http.Request) (any, error) {
+func (s *server) change(request *http.Request) (any, error) {
 	number, err := strconv.ParseUint(request.FormValue("number"), 10, 64)
-	if err != nil || n.outboxes[number] == nil {
+	if err != nil || s.outboxes[number] == nil {
 		return nil, fmt.Errorf("%w: there is no such node", errRefused)
 	}
-	if n.raft.Status().RaftState != raft.StateLeader {
-		return nil, fmt.Errorf("%w: this node does not lead", errRefused)
-	}
-	id, action := publishedID(number), request.PathValue("action")
-	if action == "transfer" {
-		n.raft.TransferLeadership(request.Context(), n.storage.id, id)
-		return nil, nil
-	}
-	if _, ok := changeTypes[action]; !ok {
-		return nil, fmt.Errorf("%w: there is no such action", errRefused)
-	}
-	return nil, n.changeMembers(request.Context(), action, id)
+	return nil, s.node.change(request.Context(), request.PathValue("action"), publishedID(number))
 }
 
-func (n *node) status(*http.Request) (any, error) {
+func (s *server) status(*http.Request) (any, error) {
+	n := s.node
 	current := n.raft.Status()
 	n.mutex.Lock()
 	defer n.mutex.Unlock()

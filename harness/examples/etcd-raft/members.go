@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
@@ -26,15 +25,30 @@ func (n *node) changeMembers(ctx context.Context, action string, id uint64) erro
 	if change != nil {
 		err = n.raft.ProposeConfChange(ctx, change)
 	}
-	for ; err == nil; err = ctx.Err() {
-		var done bool
-		n.locked(func() { done = n.hasChanged(action, id) && len(n.members.GetVotersOutgoing()) == 0 })
-		if done {
+	for err == nil {
+		n.mutex.Lock()
+		isDone, changed := n.hasChanged(action, id) && len(n.members.GetVotersOutgoing()) == 0, n.membersChanged
+		n.mutex.Unlock()
+		if isDone {
 			return nil
 		}
-		time.Sleep(tick)
+		_, err = awaited(ctx, changed)
 	}
 	return err
+}
+
+func (n *node) announceMembers() {
+	close(n.membersChanged)
+	n.membersChanged = make(chan struct{})
+	n.stopIfRemoved()
+}
+
+// stopIfRemoved does what etcd and its raftexample do. The library's documents do not ask for it.
+func (n *node) stopIfRemoved() {
+	if n.exitRemoved && slices.Contains(n.state.Retired, n.storage.id) && !slices.Contains(n.allMembers(), n.storage.id) {
+		n.logger.Infof("this node was removed, and exits")
+		n.stop()
+	}
 }
 
 // changeFor can judge by the applied members, since the library ignores a change while another is not applied yet.
@@ -48,7 +62,7 @@ func (n *node) changeFor(action string, id uint64) (*raftpb.ConfChangeV2, error)
 		return nil, fmt.Errorf("%w: the last voter must stay", errRefused)
 	}
 	change := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: changeTypes[action].Enum(), NodeId: &id}}}
-	if *joint {
+	if n.joint {
 		change.Transition = raftpb.ConfChangeTransitionJointImplicit.Enum()
 	}
 	return change, nil

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"sync"
-	"time"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -11,72 +10,128 @@ import (
 	rafttrace "partita/trace/etcd-raft"
 )
 
-const tick = 30 * time.Millisecond
+// surroundings is all that differs between a real server and a node in a host, but for the disk.
+type surroundings interface {
+	// transmit never waits for the peer, so that a slow one cannot stall the node.
+	transmit(*raftpb.Message)
+	// mayStall marks a place at which a real thread can be held up for any time.
+	mayStall()
+	// statusChanged is called with the node's mutex held.
+	statusChanged()
+}
 
 // node drives the library's Node, as its README shows.
 type node struct {
-	raft     raft.Node
-	tracer   *rafttrace.Tracer
-	outboxes map[uint64]chan *raftpb.Message
+	*options
+	raft    raft.Node
+	tracer  *rafttrace.Tracer
+	logger  raft.Logger
+	outside surroundings
+	// This ends when the node stops.
+	life context.Context
+	stop context.CancelFunc
+
+	ticks chan struct{}
 	// Without overlap, the messages of peers wait here until a Ready is done.
 	inbox chan *raftpb.Message
 	// One goroutine runs all that changes the state: that of run, or with AsyncStorageWrites one of its own.
 	applies chan func()
-	// This maps the id of a command to the channel for its result.
-	waiting sync.Map
 
-	storing sync.Mutex
+	// This lock is held across writes. It is a channel, since a host cannot tell that a goroutine waits for a sync.Mutex.
+	storing chan struct{}
 	storage *storage
 
 	mutex                  sync.Mutex
+	role                   raft.StateType
+	term                   uint64
 	state                  *state
 	members                *raftpb.ConfState
 	applied, snapshotIndex uint64
 	hasNewMember           bool
-	reads                  map[string]*read
+	// This is closed and replaced whenever the members change.
+	membersChanged chan struct{}
+	// This maps the id of a command to the channel for its result.
+	proposals    map[uint64]chan string
+	pendingReads []*read
 }
 
-func startNode(config *raft.Config, storage *storage, peers []raft.Peer) *node {
-	n := &node{storage: storage, inbox: make(chan *raftpb.Message), applies: make(chan func(), 256), reads: map[string]*read{}}
+// newNode returns a node that is not started yet.
+func newNode(life context.Context, options *options, storage *storage, outside surroundings) *node {
+	n := &node{
+		options: options, storage: storage, outside: outside, term: storage.hardState().GetTerm(),
+		ticks: make(chan struct{}, 1), inbox: make(chan *raftpb.Message), applies: make(chan func(), 256), storing: make(chan struct{}, 1),
+		membersChanged: make(chan struct{}), proposals: map[uint64]chan string{},
+	}
+	n.life, n.stop = context.WithCancel(life)
 	n.restore(must(storage.Snapshot()))
-	config.ID, config.Storage, config.Applied = storage.id, storage, n.applied
-	n.tracer = rafttrace.Start(config, peers...)
+	return n
+}
+
+// start takes the founders of a new cluster, or none for a node that waits to be added.
+func (n *node) start(config *raft.Config, founders []uint64, startTracer func(*raft.Config, ...raft.Peer) *rafttrace.Tracer) {
+	var peers []raft.Peer
+	if must(n.storage.LastIndex()) == 0 {
+		for _, id := range founders {
+			peers = append(peers, raft.Peer{ID: id})
+		}
+	}
+	config.ID, config.Storage, config.Applied = n.storage.id, n.storage, n.applied
+	n.logger, n.tracer = config.Logger, startTracer(config, peers...)
 	if len(peers) > 0 {
 		n.raft = raft.StartNode(config, peers)
 	} else {
 		n.raft = raft.RestartNode(config)
 	}
-	return n
+	n.locked(n.stopIfRemoved)
 }
 
-func (n *node) run(untilStopped context.Context) {
-	ticks, handle, applies := time.Tick(tick), n.handle, n.applies
-	if *writes == "async" {
+// run returns once the node has stopped.
+func (n *node) run() {
+	handle, applies := n.handle, n.applies
+	if n.writes == "async" {
 		handle, applies = n.startThreads(), nil
 	}
-	for {
+	for n.life.Err() == nil {
 		select {
-		case <-ticks:
+		case <-n.ticks:
 			n.raft.Tick()
 		case ready := <-n.raft.Ready():
+			n.noteRole(ready)
 			n.confirmReads(ready.ReadStates)
 			handle(ready)
 		case message := <-n.inbox:
 			n.step(message)
 		case task := <-applies:
 			task()
-		case <-untilStopped.Done():
-			n.raft.Stop()
-			return
+		case <-n.life.Done():
 		}
+	}
+	n.raft.Stop()
+}
+
+// tick drops the ticks that a busy node misses, as a time.Ticker does.
+func (n *node) tick() {
+	select {
+	case n.ticks <- struct{}{}:
+	default:
 	}
 }
 
+func (n *node) noteRole(ready raft.Ready) {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if ready.SoftState != nil {
+		n.role = ready.RaftState
+	}
+	n.term = max(n.term, ready.GetTerm())
+	n.outside.statusChanged()
+}
+
 func (n *node) handle(ready raft.Ready) {
-	n.storing.Lock()
-	n.tracer.Saved(ready, n.storage.save(ready.HardState, ready.Snapshot, ready.Entries, ready.MustSync))
-	n.storing.Unlock()
-	n.send(ready.Messages)
+	n.withStorage(func() {
+		n.tracer.Saved(ready, n.storage.save(ready.HardState, ready.Snapshot, ready.Entries, ready.MustSync))
+	})
+	n.send(ready.Messages...)
 	n.install(ready.Snapshot)
 	n.apply(ready.CommittedEntries)
 	n.raft.Advance()
@@ -85,49 +140,65 @@ func (n *node) handle(ready raft.Ready) {
 
 // startThreads starts the two threads that AsyncStorageWrites asks for, and returns what then handles a Ready.
 func (n *node) startThreads() func(raft.Ready) {
-	appends := make(chan *raftpb.Message, 256)
-	go func() {
-		for message := range appends {
-			state := &raftpb.HardState{Term: message.Term, Vote: message.Vote, Commit: message.Commit}
-			n.storing.Lock()
-			n.tracer.Appended(message, n.storage.save(state, message.Snapshot, message.Entries, len(message.Responses) > 0))
-			n.storing.Unlock()
-			if !raft.IsEmptySnap(message.Snapshot) {
-				n.applies <- func() { n.install(message.Snapshot) }
-			}
-			n.send(message.Responses)
-		}
-	}()
-	go func() {
-		for task := range n.applies {
-			task()
-		}
-	}()
+	appends := make(chan func(), 256)
+	go n.work(appends)
+	go n.work(n.applies)
 	return func(ready raft.Ready) {
 		for _, message := range ready.Messages {
 			switch message.GetTo() {
 			case raft.LocalAppendThread:
-				appends <- message
+				put(n.life, appends, func() { n.handleAppend(message) })
 			case raft.LocalApplyThread:
-				n.applies <- func() {
-					n.apply(message.Entries)
-					n.send(message.Responses)
-					n.snapshotIfDue()
-				}
+				put(n.life, n.applies, func() { n.handleApply(message) })
 			default:
-				n.send([]*raftpb.Message{message})
+				n.send(message)
 			}
 		}
 	}
 }
 
-func (n *node) step(message *raftpb.Message) {
-	// The library takes no forwarded proposal while it knows no leader. It also refuses answers from removed nodes, which is harmless.
-	ctx := context.Background()
-	if message.GetType() == raftpb.MsgProp {
-		var cancel func()
-		ctx, cancel = context.WithTimeout(ctx, tick)
-		defer cancel()
+func (n *node) work(tasks <-chan func()) {
+	for n.life.Err() == nil {
+		select {
+		case task := <-tasks:
+			task()
+		case <-n.life.Done():
+		}
 	}
-	_ = n.raft.Step(ctx, message)
+}
+
+func (n *node) handleAppend(message *raftpb.Message) {
+	n.withStorage(func() {
+		n.tracer.Appended(message, n.storage.save(hardStateOf(message), message.Snapshot, message.Entries, len(message.Responses) > 0))
+	})
+	if !raft.IsEmptySnap(message.Snapshot) {
+		put(n.life, n.applies, func() { n.install(message.Snapshot) })
+	}
+	n.send(message.Responses...)
+}
+
+func (n *node) handleApply(message *raftpb.Message) {
+	n.apply(message.Entries)
+	n.send(message.Responses...)
+	n.snapshotIfDue()
+}
+
+func (n *node) withStorage(task func()) {
+	n.storing <- struct{}{}
+	defer func() { <-n.storing }()
+	task()
+}
+
+func (n *node) locked(task func()) {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	task()
+}
+
+// put gives up when the context ends.
+func put[T any](ctx context.Context, queue chan<- T, item T) {
+	select {
+	case queue <- item:
+	case <-ctx.Done():
+	}
 }

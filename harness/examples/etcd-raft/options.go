@@ -2,48 +2,46 @@ package main
 
 import (
 	"flag"
-	"os"
-	"strings"
 
 	"go.etcd.io/raft/v3"
 )
 
-var (
-	ownNumber   = flag.Uint64("number", 0, "this node's number, from 1 to 99")
-	address     = flag.String("address", "", "where to listen for clients")
-	peerAddress = flag.String("peer-address", "", "where to listen for other nodes")
-	data        = flag.String("data", "", "the data directory, which must exist")
-	idDirectory = flag.String("ids", "", "a directory in which all nodes publish their ids")
-	cluster     = flag.String("cluster", "", "all nodes, as NUMBER=ADDRESS,...")
-	join        = flag.Bool("join", false, "without data, take a new id and wait to be added")
+// options has a flag for each variable of cluster.toml, which says what they mean.
+type options struct {
+	founding, reads, writes              string
+	overlap, forward, joint, exitRemoved bool
+	snapshotEvery                        uint64
+	mangle                               int
+	library                              raft.Config
+}
 
-	// cluster.toml says what these mean.
-	start         = flag.String("start", "peers", "")
-	reads         = flag.String("reads", "index", "")
-	writes        = flag.String("writes", "atomic", "")
-	overlap       = flag.Bool("overlap", true, "")
-	joint         = flag.Bool("joint", false, "")
-	snapshotEvery = flag.Uint64("snapshot-every", 100, "")
-	mangle        = flag.Int("mangle", 0, "")
-)
+func (o *options) define(flags *flag.FlagSet) {
+	flags.StringVar(&o.founding, "start", "peers", "")
+	flags.StringVar(&o.reads, "reads", "index", "")
+	flags.StringVar(&o.writes, "writes", "atomic", "")
+	flags.BoolVar(&o.overlap, "overlap", true, "")
+	flags.BoolVar(&o.forward, "forward", true, "")
+	flags.BoolVar(&o.joint, "joint", false, "")
+	flags.BoolVar(&o.exitRemoved, "exit-removed", false, "")
+	flags.Uint64Var(&o.snapshotEvery, "snapshot-every", 100, "")
+	flags.IntVar(&o.mangle, "mangle", 0, "")
+	flags.BoolVar(&o.library.PreVote, "pre-vote", false, "")
+	flags.BoolVar(&o.library.CheckQuorum, "check-quorum", false, "")
+	flags.BoolVar(&o.library.StepDownOnRemoval, "step-down", false, "")
+	flags.Uint64Var(&o.library.MaxSizePerMsg, "batch", 4096, "")
+	flags.IntVar(&o.library.MaxInflightMsgs, "in-flight", 256, "")
+	flags.Uint64Var(&o.library.MaxInflightBytes, "in-flight-bytes", 0, "")
+	flags.Uint64Var(&o.library.MaxUncommittedEntriesSize, "uncommitted-bytes", 0, "")
+	flags.Uint64Var(&o.library.MaxCommittedSizePerReady, "apply-bytes", 0, "")
+}
 
-// parseOptions takes flags from the variable OPTIONS, and then from the command line.
-func parseOptions() *raft.Config {
-	config := &raft.Config{ElectionTick: 10, HeartbeatTick: 1}
-	forward := flag.Bool("forward", true, "")
-	flag.BoolVar(&config.PreVote, "pre-vote", false, "")
-	flag.BoolVar(&config.CheckQuorum, "check-quorum", false, "")
-	flag.BoolVar(&config.StepDownOnRemoval, "step-down", false, "")
-	flag.Uint64Var(&config.MaxSizePerMsg, "batch", 4096, "")
-	flag.IntVar(&config.MaxInflightMsgs, "in-flight", 256, "")
-	flag.Uint64Var(&config.MaxInflightBytes, "in-flight-bytes", 0, "")
-	flag.Uint64Var(&config.MaxUncommittedEntriesSize, "uncommitted-bytes", 0, "")
-	flag.Uint64Var(&config.MaxCommittedSizePerReady, "apply-bytes", 0, "")
-	check(flag.CommandLine.Parse(append(strings.Fields(os.Getenv("OPTIONS")), os.Args[1:]...)))
-
-	config.DisableProposalForwarding, config.AsyncStorageWrites = !*forward, *writes == "async"
-	if *reads == "lease" {
+// config lacks only what comes from the storage.
+func (o *options) config(electionTicks, heartbeatTicks int) *raft.Config {
+	config := o.library
+	config.ElectionTick, config.HeartbeatTick = electionTicks, heartbeatTicks
+	config.DisableProposalForwarding, config.AsyncStorageWrites = !o.forward, o.writes == "async"
+	if o.reads == "lease" {
 		config.ReadOnlyOption, config.CheckQuorum = raft.ReadOnlyLeaseBased, true
 	}
-	return config
+	return &config
 }

@@ -1,27 +1,34 @@
 package main
 
 import (
+	"bytes"
 	"context"
-	"crypto/rand"
+	"encoding/binary"
+	"math/rand/v2"
+	"slices"
 
 	"go.etcd.io/raft/v3"
 )
 
 // read waits for the leader to confirm an index, and then for the state to reach it.
 type read struct {
+	// The id is random, since the answer to a read of the node's previous process may still arrive.
+	id          []byte
 	key         string
 	traceID     uint64
 	isConfirmed bool
 	index       uint64
-	results     chan any
+	results     chan string
 }
 
-func (n *node) readByIndex(ctx context.Context, key string) (any, error) {
-	id, pending := rand.Text(), &read{key: key, traceID: n.tracer.Reading(), results: make(chan any, 1)}
-	n.locked(func() { n.reads[id] = pending })
-	defer n.locked(func() { delete(n.reads, id) })
-	if err := n.raft.ReadIndex(ctx, []byte(id)); err != nil {
-		return nil, err
+func (n *node) readByIndex(ctx context.Context, key string) (list string, err error) {
+	pending := &read{id: binary.BigEndian.AppendUint64(nil, rand.Uint64()), key: key, traceID: n.tracer.Reading(), results: make(chan string, 1)}
+	n.locked(func() { n.pendingReads = append(n.pendingReads, pending) })
+	defer n.locked(func() {
+		n.pendingReads = slices.DeleteFunc(n.pendingReads, func(other *read) bool { return other == pending })
+	})
+	if err := n.raft.ReadIndex(ctx, pending.id); err != nil {
+		return "", err
 	}
 	return awaited(ctx, pending.results)
 }
@@ -33,25 +40,24 @@ func (n *node) confirmReads(confirmed []raft.ReadState) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	for _, state := range confirmed {
-		if pending := n.reads[string(state.RequestCtx)]; pending != nil && !pending.isConfirmed {
-			pending.isConfirmed, pending.index = true, state.Index
+		for _, pending := range n.pendingReads {
+			if !pending.isConfirmed && bytes.Equal(pending.id, state.RequestCtx) {
+				pending.isConfirmed, pending.index = true, state.Index
+			}
 		}
 	}
 	n.answerReads()
 }
 
 func (n *node) answerReads() {
-	for id, pending := range n.reads {
+	waiting := n.pendingReads[:0]
+	for _, pending := range n.pendingReads {
 		if pending.isConfirmed && pending.index <= n.applied {
-			delete(n.reads, id)
 			n.tracer.Serving(pending.traceID, n.applied)
 			pending.results <- n.state.read(pending.key)
+		} else {
+			waiting = append(waiting, pending)
 		}
 	}
-}
-
-func (n *node) locked(task func()) {
-	n.mutex.Lock()
-	defer n.mutex.Unlock()
-	task()
+	n.pendingReads = waiting
 }

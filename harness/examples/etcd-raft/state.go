@@ -1,41 +1,57 @@
 package main
 
 import (
+	"bytes"
+	"encoding/binary"
 	"encoding/json"
 	"hash/crc32"
 )
 
-// command appends its value to a list, or reads the list if it has none.
+// command appends its value to a list, or reads the list if it has none. The value is JSON on one line.
 type command struct {
-	ID    uint64
-	Key   string
-	Value json.RawMessage `json:",omitempty"`
+	id         uint64
+	key, value string
+}
+
+func (c command) encode() []byte {
+	return append(binary.BigEndian.AppendUint64(nil, c.id), c.value+"\n"+c.key...)
+}
+
+func decodeCommand(encoded []byte) command {
+	value, key, _ := bytes.Cut(encoded[8:], []byte("\n"))
+	return command{id: binary.BigEndian.Uint64(encoded), key: string(key), value: string(value)}
 }
 
 type state struct {
-	Lists    map[string][]json.RawMessage
+	// Each list has its values with commas between them.
+	Lists    map[string]string
 	Checksum uint32
 	// These ids were removed, and must never be members again.
 	Retired []uint64
 }
 
 func newState() *state {
-	return &state{Lists: map[string][]json.RawMessage{}}
+	return &state{Lists: map[string]string{}}
 }
 
-func (s *state) apply(encoded []byte) (id uint64, result any) {
-	var call command
-	check(json.Unmarshal(encoded, &call))
+// apply returns the command's id, and the list if the command reads.
+func (s *state) apply(encoded []byte) (id uint64, list string) {
+	call := decodeCommand(encoded)
 	s.Checksum = crc32.Update(s.Checksum, crc32.IEEETable, encoded)
-	if call.Value == nil {
-		return call.ID, s.read(call.Key)
+	switch {
+	case call.value == "":
+		return call.id, s.read(call.key)
+	case s.Lists[call.key] == "":
+		s.Lists[call.key] = call.value
+	default:
+		s.Lists[call.key] += "," + call.value
 	}
-	s.Lists[call.Key] = append(s.Lists[call.Key], call.Value)
-	return call.ID, nil
+	return call.id, ""
 }
 
-func (s *state) read(key string) []json.RawMessage {
-	return append([]json.RawMessage{}, s.Lists[key]...)
+// read returns the list as JSON.
+func (s *state) read(key string) string {
+	return "[" + s.Lists[key] + "]"
 }
 
 func (s *state) encode() []byte {

@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"time"
 
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
@@ -16,31 +15,23 @@ import (
 // envelope borrows the library's message, whose field Responses can carry a batch of others.
 type envelope = raftpb.Message
 
-func (n *node) connect(addresses map[uint64]string) {
-	n.outboxes = map[uint64]chan *raftpb.Message{}
+func (s *server) connect(addresses map[uint64]string) {
+	s.outboxes = map[uint64]chan *raftpb.Message{}
 	for number, address := range addresses {
-		n.outboxes[number] = make(chan *raftpb.Message, 1024)
-		go n.deliver(n.outboxes[number], address)
+		s.outboxes[number] = make(chan *raftpb.Message, 1024)
+		go s.deliver(s.outboxes[number], address)
 	}
 }
 
-// send never waits for a peer, so that a slow one cannot stall the node.
-func (n *node) send(messages []*raftpb.Message) {
-	n.tracer.Sending(messages)
-	for _, message := range messages {
-		if message.GetTo() == n.storage.id {
-			n.step(message)
-			continue
-		}
-		select {
-		case n.outboxes[numberOf(message.GetTo())] <- message:
-		default:
-			n.reportDelivery([]*raftpb.Message{message}, false)
-		}
+func (s *server) transmit(message *raftpb.Message) {
+	select {
+	case s.outboxes[numberOf(message.GetTo())] <- message:
+	default:
+		s.node.reportDelivery(message, false)
 	}
 }
 
-func (n *node) deliver(outbox chan *raftpb.Message, address string) {
+func (s *server) deliver(outbox chan *raftpb.Message, address string) {
 	client := http.Client{Timeout: time.Second, Transport: &http.Transport{}}
 	for first := range outbox {
 		messages := []*raftpb.Message{first}
@@ -53,30 +44,14 @@ func (n *node) deliver(outbox chan *raftpb.Message, address string) {
 			io.Copy(io.Discard, response.Body) // Only then is the connection used again.
 			response.Body.Close()
 		}
-		n.reportDelivery(messages, err == nil && response.StatusCode == http.StatusOK)
-	}
-}
-
-// reportDelivery matters most for a snapshot, since the leader sends no entries until it learns what became of it.
-func (n *node) reportDelivery(messages []*raftpb.Message, arrived bool) {
-	for _, message := range messages {
-		outcome := raft.SnapshotFinish
-		if !arrived {
-			outcome = raft.SnapshotFailure
-			n.raft.ReportUnreachable(message.GetTo())
-		}
-		if message.GetType() == raftpb.MsgSnap {
-			n.raft.ReportSnapshot(message.GetTo(), outcome)
+		for _, message := range messages {
+			s.node.reportDelivery(message, err == nil && response.StatusCode == http.StatusOK)
 		}
 	}
 }
 
-func (n *node) receiver() handler {
-	step := n.step
-	if !*overlap {
-		step = func(message *raftpb.Message) { n.inbox <- message }
-	}
-	step = rafttrace.Mangled(*mangle, step)
+func (s *server) receiver() handler {
+	receive := rafttrace.Mangled(s.node.mangle, s.node.receive)
 	return func(request *http.Request) (any, error) {
 		body, err := io.ReadAll(request.Body)
 		if err != nil {
@@ -87,10 +62,7 @@ func (n *node) receiver() handler {
 			return nil, err
 		}
 		for _, message := range received.Responses {
-			// A message may be meant for an earlier node at this address, and the library does not check that.
-			if message.GetTo() == n.storage.id {
-				step(message)
-			}
+			receive(message)
 		}
 		return nil, nil
 	}
