@@ -32,7 +32,6 @@ func (n *node) apply(entries []*raftpb.Entry) {
 		}
 	}
 	n.answerReads()
-	n.outside.statusChanged()
 }
 
 func decoded[Change proto.Message](entry *raftpb.Entry, change Change) Change {
@@ -42,11 +41,17 @@ func decoded[Change proto.Message](entry *raftpb.Entry, change Change) Change {
 
 func (n *node) applyChange(entry *raftpb.Entry, change raftpb.ConfChangeI) {
 	before := len(n.allMembers())
+	// A forwarded proposal can come late, when it no longer fits the members. The README says to cancel it so.
+	for _, step := range change.AsV2().GetChanges() {
+		if n.objection(step.GetType(), step.GetNodeId()) != nil {
+			step.NodeId = new(raft.None)
+		}
+	}
 	n.members = n.tracer.ApplyConfChange(n.raft, entry, change)
 	// Only StartNode writes the older type of change.
 	n.hasNewMember = n.hasNewMember || len(n.allMembers()) > before && entry.GetType() == raftpb.EntryConfChangeV2
 	for _, step := range change.AsV2().GetChanges() {
-		if step.GetType() == raftpb.ConfChangeRemoveNode {
+		if step.GetType() == raftpb.ConfChangeRemoveNode && step.GetNodeId() != raft.None {
 			n.state.Retired = append(n.state.Retired, step.GetNodeId())
 		}
 	}
@@ -64,7 +69,6 @@ func (n *node) install(snapshot *raftpb.Snapshot) {
 	n.logger.Infof("installed a snapshot at index %d", n.applied)
 	n.announceMembers()
 	n.answerReads()
-	n.outside.statusChanged()
 }
 
 func (n *node) restore(snapshot *raftpb.Snapshot) {

@@ -6,12 +6,9 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
-	"time"
 
 	"go.etcd.io/raft/v3"
 )
-
-const requestTimeout = 2 * time.Second
 
 func (s *server) routes() http.Handler {
 	routes := http.NewServeMux()

@@ -2,10 +2,18 @@
 // code in both roles. Only server.go, http.go, transport.go, file.go and ids.go are for a real process, and only host*.go for a host.
 package main
 
-import "log"
+import (
+	"log"
+
+	"partita/host"
+)
 
 func main() {
-	serve()
+	if host.Wanted() {
+		host.Main(optionalCommands, startGuest)
+	} else {
+		serve()
+	}
 }
 
 func check(err error) {

@@ -51,21 +51,30 @@ func (n *node) stopIfRemoved() {
 	}
 }
 
-// changeFor can judge by the applied members, since the library ignores a change while another is not applied yet.
+// changeFor returns nil if nothing is left to change.
 func (n *node) changeFor(action string, id uint64) (*raftpb.ConfChangeV2, error) {
-	switch {
-	case n.hasChanged(action, id):
+	if n.hasChanged(action, id) {
 		return nil, nil
-	case slices.Contains(n.state.Retired, id):
-		return nil, fmt.Errorf("%w: the node has no new id yet", errRefused)
-	case slices.Equal(n.members.GetVoters(), []uint64{id}):
-		return nil, fmt.Errorf("%w: the last voter must stay", errRefused)
+	}
+	if err := n.objection(changeTypes[action], id); err != nil {
+		return nil, err
 	}
 	change := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: changeTypes[action].Enum(), NodeId: &id}}}
 	if n.joint {
 		change.Transition = raftpb.ConfChangeTransitionJointImplicit.Enum()
 	}
 	return change, nil
+}
+
+// objection depends only on the applied entries, so all nodes judge an entry alike.
+func (n *node) objection(kind raftpb.ConfChangeType, id uint64) error {
+	switch {
+	case slices.Contains(n.state.Retired, id):
+		return fmt.Errorf("%w: this id was removed", errRefused)
+	case kind != raftpb.ConfChangeAddNode && slices.Equal(n.members.GetVoters(), []uint64{id}):
+		return fmt.Errorf("%w: the last voter must stay", errRefused)
+	}
+	return nil
 }
 
 func (n *node) hasChanged(action string, id uint64) bool {

@@ -16,8 +16,6 @@ type surroundings interface {
 	transmit(*raftpb.Message)
 	// mayStall marks a place at which a real thread can be held up for any time.
 	mayStall()
-	// statusChanged is called with the node's mutex held.
-	statusChanged()
 }
 
 // node drives the library's Node, as its README shows.
@@ -68,7 +66,7 @@ func newNode(life context.Context, options *options, storage *storage, outside s
 }
 
 // start takes the founders of a new cluster, or none for a node that waits to be added.
-func (n *node) start(config *raft.Config, founders []uint64, startTracer func(*raft.Config, ...raft.Peer) *rafttrace.Tracer) {
+func (n *node) start(config *raft.Config, founders []uint64) {
 	var peers []raft.Peer
 	if must(n.storage.LastIndex()) == 0 {
 		for _, id := range founders {
@@ -76,7 +74,7 @@ func (n *node) start(config *raft.Config, founders []uint64, startTracer func(*r
 		}
 	}
 	config.ID, config.Storage, config.Applied = n.storage.id, n.storage, n.applied
-	n.logger, n.tracer = config.Logger, startTracer(config, peers...)
+	n.logger, n.tracer = config.Logger, rafttrace.Start(config, peers...)
 	if len(peers) > 0 {
 		n.raft = raft.StartNode(config, peers)
 	} else {
@@ -87,6 +85,7 @@ func (n *node) start(config *raft.Config, founders []uint64, startTracer func(*r
 
 // run returns once the node has stopped.
 func (n *node) run() {
+	defer n.raft.Stop()
 	handle, applies := n.handle, n.applies
 	if n.writes == "async" {
 		handle, applies = n.startThreads(), nil
@@ -106,7 +105,6 @@ func (n *node) run() {
 		case <-n.life.Done():
 		}
 	}
-	n.raft.Stop()
 }
 
 // tick drops the ticks that a busy node misses, as a time.Ticker does.
@@ -124,7 +122,6 @@ func (n *node) noteRole(ready raft.Ready) {
 		n.role = ready.RaftState
 	}
 	n.term = max(n.term, ready.GetTerm())
-	n.outside.statusChanged()
 }
 
 func (n *node) handle(ready raft.Ready) {

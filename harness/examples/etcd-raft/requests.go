@@ -5,9 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"time"
 
 	"go.etcd.io/raft/v3"
 )
+
+// The library does not say when a proposal is lost, so the context of every request has this limit.
+const requestTimeout = 2 * time.Second
 
 var errRefused = errors.New("refused")
 
@@ -16,7 +20,7 @@ func hadNoEffect(err error) bool {
 	return errors.Is(err, raft.ErrProposalDropped) || errors.Is(err, errRefused)
 }
 
-// call appends to a list or reads it. The library does not say when a proposal is lost, so the context needs a time limit.
+// call appends to a list or reads it.
 func (n *node) call(ctx context.Context, call command) (list string, err error) {
 	// The library would drop a read without a word, and let a proposal wait.
 	if n.raft.Status().Lead == raft.None {

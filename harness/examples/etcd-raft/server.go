@@ -17,8 +17,6 @@ import (
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-
-	rafttrace "partita/trace/etcd-raft"
 )
 
 const (
@@ -64,7 +62,7 @@ func serve() {
 	config.Logger = &raft.DefaultLogger{Logger: log.Default()}
 	s := new(server)
 	s.node = newNode(untilSignal, &options, storage, s)
-	s.node.start(config, founders, rafttrace.Start)
+	s.node.start(config, founders)
 	s.connect(addresses)
 	go func() { log.Fatal(http.ListenAndServe(*peerAddress, s.receiver())) }()
 	go func() { log.Fatal(http.ListenAndServe(*address, s.routes())) }()
@@ -80,5 +78,4 @@ func serve() {
 	}
 }
 
-func (*server) mayStall()      {}
-func (*server) statusChanged() {}
+func (*server) mayStall() {}
