@@ -40,12 +40,16 @@ func (n *node) changeMembers(ctx context.Context, action string, id uint64) erro
 func (n *node) announceMembers() {
 	close(n.membersChanged)
 	n.membersChanged = make(chan struct{})
-	n.stopIfRemoved()
 }
 
-// stopIfRemoved does what etcd and its raftexample do. The library's documents do not ask for it.
+// stopIfRemoved is called at each tick. Like etcd, a removed node works on for a while, so that the others can learn of the commit.
 func (n *node) stopIfRemoved() {
-	if n.exitRemoved && slices.Contains(n.state.Retired, n.storage.id) && !slices.Contains(n.allMembers(), n.storage.id) {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if !slices.Contains(n.state.Retired, n.storage.id) || slices.Contains(n.allMembers(), n.storage.id) {
+		return
+	}
+	if n.ticksUntilExit--; n.ticksUntilExit == 0 {
 		n.logger.Infof("this node was removed, and exits")
 		n.stop()
 	}

@@ -46,6 +46,8 @@ type node struct {
 	members                *raftpb.ConfState
 	applied, snapshotIndex uint64
 	hasNewMember           bool
+	// This counts down once the node is removed.
+	ticksUntilExit int
 	// This is closed and replaced whenever the members change.
 	membersChanged chan struct{}
 	// This maps the id of a command to the channel for its result.
@@ -74,13 +76,13 @@ func (n *node) start(config *raft.Config, founders []uint64) {
 		}
 	}
 	config.ID, config.Storage, config.Applied = n.storage.id, n.storage, n.applied
-	n.logger, n.tracer = config.Logger, rafttrace.Start(config, peers...)
+	n.logger, n.ticksUntilExit = config.Logger, 2*config.ElectionTick
+	n.tracer = rafttrace.Start(config, peers...)
 	if len(peers) > 0 {
 		n.raft = raft.StartNode(config, peers)
 	} else {
 		n.raft = raft.RestartNode(config)
 	}
-	n.locked(n.stopIfRemoved)
 }
 
 // run returns once the node has stopped.
@@ -94,6 +96,9 @@ func (n *node) run() {
 		select {
 		case <-n.ticks:
 			n.raft.Tick()
+			if n.exitRemoved {
+				n.stopIfRemoved()
+			}
 		case ready := <-n.raft.Ready():
 			n.noteRole(ready)
 			n.confirmReads(ready.ReadStates)

@@ -72,10 +72,6 @@ func serve() {
 		}
 	}()
 	s.node.run()
-	if untilSignal.Err() == nil {
-		// The node was removed. Its last messages and answers need a moment to leave.
-		time.Sleep(electionTicks * tickInterval)
-	}
 }
 
 func (*server) mayStall() {}
