@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use crate::chosen::Chosen;
 use crate::disk::Disk;
 use crate::entries::Entries;
 use crate::event::{Content, Entry, Event, Kind, Last, Name, Position, Protocol, Voters};
@@ -24,7 +25,7 @@ pub(crate) struct Term {
     pub(crate) answered: BTreeMap<Name, u64>,
     /// Pairs of a voter and its candidate.
     pub(crate) votes: BTreeSet<(Name, Name)>,
-    /// How far each node has acknowledged in this term, and has stored entries of it.
+    /// How far each node has acknowledged in this term, and has stored entries of it or a log that is accepted in it.
     pub(crate) acked: BTreeMap<Name, Shown<u64>>,
     pub(crate) stored: BTreeMap<Name, Shown<u64>>,
 }
@@ -106,12 +107,23 @@ pub(crate) struct Cluster {
     pub(crate) inherited: u64,
     /// In Paxos, the voters of the slots after each index.
     pub(crate) slot_voters: BTreeMap<u64, Shown<Voters>>,
+    pub(crate) chosen: Chosen,
     pub(crate) reads: Reads,
 }
 
 impl Cluster {
     pub(crate) fn is_raft(&self) -> bool {
         self.protocol == Protocol::Raft
+    }
+
+    /// Whether each slot is accepted by itself. Otherwise a node accepts a log as a whole.
+    pub(crate) fn has_free_slots(&self) -> bool {
+        self.protocol == Protocol::MultiPaxos
+    }
+
+    /// In Paxos.
+    pub(crate) fn voters_of_slot(&self, slot: u64) -> Option<&Shown<Voters>> {
+        self.slot_voters.range(..slot).next_back().map(|it| it.1)
     }
 
     pub(crate) fn is_too_large(&self) -> bool {
@@ -230,6 +242,9 @@ impl Cluster {
             }
         }
         self.learn_of_term(event, &effect);
+        if let (Protocol::SequencePaxos, Some(disk)) = (self.protocol, &effect.disk) {
+            self.learn_choices(disk, event.line);
+        }
         (effect.commit, effect.committed) = self.claimed_commit(event);
         if effect.commit > 0 {
             self.evidence |= evidence::COMMITTED;
@@ -284,6 +299,10 @@ impl Cluster {
         };
         self.named.extend(voters.each().cloned());
         let at = event.last.unwrap_or(event.snapshot.unwrap_or_default().into());
+        // The voters of Sequence Paxos never change, so no `members` can be missing.
+        if self.protocol == Protocol::SequencePaxos {
+            self.evidence |= evidence::MEMBERS;
+        }
         if !self.is_raft() {
             self.slot_voters
                 .entry(at.index)
@@ -350,6 +369,14 @@ impl Cluster {
             }
             (Kind::Ack, Some(term), Some(last)) => {
                 raise(&mut self.terms.entry(term).or_default().acked, last.index)
+            }
+            (Kind::Start | Kind::Stored, ..) if self.protocol == Protocol::SequencePaxos => {
+                if let Some(disk) = effect.disk.as_ref().filter(|it| it.log_line == line) {
+                    raise(
+                        &mut self.terms.entry(disk.ballot()).or_default().stored,
+                        disk.last().index,
+                    );
+                }
             }
             (Kind::Start | Kind::Stored, ..) => {
                 for last in event
@@ -423,9 +450,12 @@ impl Cluster {
             let own = node.votes.get_mut(&term).filter(|it| it.to == event.by);
             own.into_iter().for_each(|it| it.is_cast = true);
         }
-        // In Paxos, to accept a value for one slot promises nothing about the others.
-        if event.kind == Kind::Grant || event.kind == Kind::Ack && self.protocol == Protocol::Raft {
+        // In Multi-Paxos, to accept a value for one slot promises nothing about the others.
+        if event.kind == Kind::Grant || event.kind == Kind::Ack && self.protocol != Protocol::MultiPaxos {
             node.promised = node.promised.max((term, line));
+        }
+        if let (Kind::Stored, Some(vote)) = (event.kind, event.vote) {
+            node.note_stored_vote(vote);
         }
         let voters = event.voters.filter(Voters::are_known);
         let snapshot = event.snapshot.unwrap_or_default().index;
@@ -434,6 +464,7 @@ impl Cluster {
                 self.inherited = self.inherited.max(snapshot);
                 (node.is_restarting, node.commit) = (false, (0, 0));
                 (node.stood_in, node.applied) = (None, 0);
+                node.timely_votes.clear();
                 node.use_voters(voters.map(|it| (it, snapshot)), highest);
             }
             (Kind::Stored, ..) if snapshot > node.voters.as_ref().map_or(0, |it| it.1) => {

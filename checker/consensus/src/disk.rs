@@ -17,6 +17,8 @@ pub(crate) struct Run {
 pub(crate) struct Disk {
     pub(crate) term: u64,
     pub(crate) vote: Option<(u64, Name)>,
+    /// In Sequence Paxos, the ballot of the whole log. Each entry keeps the one that it was written with.
+    pub(crate) accepted: Option<u64>,
     pub(crate) snapshot: Position,
     /// The entries after the snapshot, in order. There may be gaps. Each event makes a new disk, which mostly shares these.
     runs: Arc<Vec<Run>>,
@@ -34,7 +36,8 @@ impl Disk {
             (self.term, self.term_line) = (event.term.unwrap_or(self.term), event.line);
             self.vote = event.vote.clone().or(self.vote);
         }
-        if event.changes_log() || event.kind == Kind::Start {
+        self.accepted = event.accepted.or(self.accepted);
+        if event.changes_log() || event.accepted.is_some() || event.kind == Kind::Start {
             self.log_line = event.line;
         }
         let is_raft = protocol == Protocol::Raft;
@@ -47,7 +50,11 @@ impl Disk {
         if let Some((first, last)) = event.delete.filter(|it| it.0 <= it.1) {
             self.delete(first, last);
         }
-        if let Some(first) = event.entries().first().filter(|_| is_raft) {
+        if let Some(first) = event
+            .entries()
+            .first()
+            .filter(|_| protocol != Protocol::MultiPaxos)
+        {
             self.delete(first.index, u64::MAX);
         }
         for entry in event.entries() {
@@ -143,6 +150,11 @@ impl Disk {
             index: it.last + self.appended,
             term: it.term,
         })
+    }
+
+    /// In Sequence Paxos, the ballot in which the log is accepted. Without `accepted`, its last entry tells.
+    pub(crate) fn ballot(&self) -> u64 {
+        self.accepted.unwrap_or_else(|| self.last().term)
     }
 
     fn run_at(&self, index: u64) -> Option<Run> {

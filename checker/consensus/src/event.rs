@@ -65,6 +65,7 @@ pub(crate) enum Protocol {
     #[default]
     Raft,
     MultiPaxos,
+    SequencePaxos,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -85,6 +86,8 @@ pub(crate) struct Event {
     pub(crate) allows: Option<Vec<String>>,
     pub(crate) term: Option<u64>,
     pub(crate) vote: Option<(u64, Name)>,
+    /// In Sequence Paxos, the ballot in which the whole log is accepted.
+    pub(crate) accepted: Option<u64>,
     pub(crate) to: Option<Name>,
     pub(crate) first: Option<u64>,
     pub(crate) last: Option<Last>,
@@ -199,6 +202,7 @@ impl Event {
         } else {
             (self.entries, self.snapshot) = (None, None);
         }
+        self.accepted.take_if(|_| !matches!(kind, Start | Stored));
         self.state.take_if(|_| !matches!(kind, Apply | Capture));
         self.prev.take_if(|_| kind != Propose);
         self.voters
@@ -208,14 +212,15 @@ impl Event {
     fn lacks(&self) -> Option<&'static str> {
         use Kind::*;
         let is_ascending = self.entries().is_sorted_by(|a, b| a.index < b.index);
-        let stores = self.term.is_some() || self.vote.is_some() || self.changes_log();
+        let stores =
+            self.term.is_some() || self.vote.is_some() || self.accepted.is_some() || self.changes_log();
         Some(match self.kind {
             Other | Rewind => return None,
             Launch | Wipe => return self.node.is_none().then_some("`node`"),
             _ if self.by.is_nobody() => "`n`",
             _ if !is_ascending => "`entries` with rising indexes",
             Start | Ask | Grant | Propose | Ack | Follow if self.term.is_none() => "`term`",
-            Stored if !stores => "one of `term`, `vote`, `snapshot`, `delete` and `entries`",
+            Stored if !stores => "one of `term`, `vote`, `accepted`, `snapshot`, `delete` and `entries`",
             Grant if self.to.is_none() => "`to`",
             Ack | Commit | Members if self.last.is_none() => "`last`",
             Members if self.voters.is_none() => "`voters`",

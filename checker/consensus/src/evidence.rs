@@ -22,20 +22,22 @@ pub(crate) const SNAPSHOT: Evidence = 1 << 13;
 pub(crate) const AFTER: Evidence = 1 << 14;
 pub(crate) const STATE: Evidence = 1 << 15;
 pub(crate) const FOLLOW: Evidence = 1 << 16;
+pub(crate) const ACCEPTED: Evidence = 1 << 17;
 /// The flags from here on say that there was something to check. No declaration sets them.
-pub(crate) const ENTRY: Evidence = 1 << 17;
-pub(crate) const COMMITTED: Evidence = 1 << 18;
-pub(crate) const POSITION: Evidence = 1 << 19;
-pub(crate) const READ: Evidence = 1 << 20;
+pub(crate) const ENTRY: Evidence = 1 << 18;
+pub(crate) const COMMITTED: Evidence = 1 << 19;
+pub(crate) const POSITION: Evidence = 1 << 20;
+pub(crate) const READ: Evidence = 1 << 21;
 /// A system may have only one kind of reads, so nothing is missing without the other.
-pub(crate) const UNLEASED: Evidence = 1 << 21;
-pub(crate) const LEASED: Evidence = 1 << 22;
+pub(crate) const UNLEASED: Evidence = 1 << 22;
+pub(crate) const LEASED: Evidence = 1 << 23;
 
-const NAMES: [(Evidence, &str); 21] = [
+const NAMES: [(Evidence, &str); 22] = [
     (START, "`start`"),
     (TERMS, "a stored `term`"),
     (VOTES, "a stored `vote`"),
     (LOG, "stored `entries`"),
+    (ACCEPTED, "a stored `accepted`"),
     (ASK, "`ask`"),
     (GRANT, "`grant`"),
     (PROPOSE, "`propose`"),
@@ -80,6 +82,7 @@ pub(crate) fn of(event: &Event) -> Evidence {
         | given(is_stored && event.term.is_some(), TERMS)
         | given(is_stored && event.vote.is_some(), VOTES)
         | given(is_stored && event.entries.is_some(), LOG)
+        | given(is_stored && event.accepted.is_some(), ACCEPTED)
         | given(is_stored && event.snapshot.is_some(), SNAPSHOT)
         | given(!is_stored, of_kind(event.kind))
 }

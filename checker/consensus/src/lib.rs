@@ -7,12 +7,13 @@
 //! | module | job |
 //! |---|---|
 //! | `event`, `spelling`, `evidence` | parse a line, and say what kind of evidence it is |
-//! | `cluster`, `node`, `disk`, `entries`, `reads`, `window` | remember what the lines have shown |
+//! | `cluster`, `node`, `disk`, `entries`, `chosen`, `reads`, `window` | remember what the lines have shown |
 //! | `quorum` | finds out who had to agree |
 //! | `transition` | tells what a node has just done, for faults to aim at |
 //! | `invariants`, `group` | judge, one in each file, and for each Raft group |
 //! | `explain` | gives reports the logs after each event, and follows a write |
 
+mod chosen;
 mod cluster;
 mod disk;
 mod entries;
@@ -127,7 +128,7 @@ impl Checker {
     pub fn line(&mut self, line: &[u8]) {
         self.lines += 1;
         self.transition = None;
-        if self.malformed.is_some() || self.rewound.is_some() {
+        if self.malformed.is_some() || self.rewound.is_some() || explain::time_in(line).is_some() {
             return;
         }
         match Event::of_line(self.lines, line) {
@@ -230,7 +231,8 @@ impl Checker {
 
     /// Whether the trace has what it takes to tell [`Transition::Truncated`].
     pub fn shows_truncations(&self) -> bool {
-        let shows = |it: &Group| it.cluster.is_raft() && it.cluster.has(evidence::START | evidence::LOG);
+        let shows =
+            |it: &Group| !it.cluster.has_free_slots() && it.cluster.has(evidence::START | evidence::LOG);
         self.malformed.is_none() && self.rewound.is_none() && self.groups.iter().any(shows)
     }
 

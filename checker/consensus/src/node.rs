@@ -1,6 +1,6 @@
 //! What the trace has shown of one node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::disk::Disk;
 use crate::event::{Last, Name, Voters};
@@ -24,10 +24,12 @@ pub(crate) struct Node {
     pub(crate) disk: Option<Disk>,
     /// A process may die between a write and its line, so the disk is known again only at the next `start`.
     pub(crate) is_restarting: bool,
-    /// The highest term in which it has granted a vote, or in Raft acknowledged anything.
+    /// The highest term in which it has granted a vote, or outside Multi-Paxos acknowledged anything.
     pub(crate) promised: Shown<u64>,
     /// By term.
     pub(crate) votes: BTreeMap<u64, Vote>,
+    /// The votes that its present process has stored before it knew a later term.
+    pub(crate) timely_votes: BTreeSet<(u64, Name)>,
     /// The latest term in which its present process has asked for votes or has led.
     pub(crate) stood_in: Option<u64>,
     /// Its highest acknowledgement in the latest term that has one.
@@ -61,6 +63,16 @@ impl Node {
         }
         window::trim(&mut self.votes, TERMS);
         None
+    }
+
+    /// Notes a vote that the node has just stored.
+    pub(crate) fn note_stored_vote(&mut self, vote: (u64, Name)) {
+        if self.promised.0 <= vote.0 && self.disk.as_ref().is_none_or(|it| it.term <= vote.0) {
+            self.timely_votes.insert(vote);
+        }
+        if self.timely_votes.len() > TERMS {
+            self.timely_votes.pop_first();
+        }
     }
 
     pub(crate) fn use_voters(&mut self, new: Option<(Voters, u64)>, highest: u64) {

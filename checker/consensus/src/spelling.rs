@@ -16,10 +16,6 @@ pub(crate) struct Slip {
 impl Slip {
     /// `text` is a line that is no event.
     pub(crate) fn of(line: u64, text: &[u8]) -> Option<Slip> {
-        // Most such lines are Partita's own, which name no node.
-        if crate::explain::time_in(text).is_some() {
-            return None;
-        }
         let members: Value = serde_json::from_slice(event::bare(text)).ok()?;
         let written = members.get("e")?.as_str()?;
         Kind::OF_NODES.into_iter().find_map(|(meant, name)| {

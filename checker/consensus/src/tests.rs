@@ -1,5 +1,8 @@
 //! Short traces, each with the one line that breaks an invariant, and traces that only look wrong.
 
+mod paxos;
+mod safe_cuts;
+
 use super::*;
 
 /// a leads term 2 with the vote of b. Both have entry 2, which is committed. d is a learner.
@@ -52,6 +55,33 @@ fn after_beginning(rest: &str) -> Vec<String> {
     lines(&format!("{BEGINNING}; {rest}"))
 }
 
+/// Each case continues `beginning`. One that is named by an invariant breaks it in its last line, and one that is named by a sentence is correct.
+fn judge_cases(beginning: &str, parts: &[(&str, &str)], cases: &str) {
+    for (name, rest) in cases.lines().filter_map(|it| it.split_once(": ")) {
+        let whole = (parts.iter()).fold(rest.to_owned(), |rest, (name, part)| rest.replace(name, part));
+        let trace = lines(&format!("{beginning}; {whole}"));
+        let report = report(&trace);
+        let first = (report.violations.first()).map(|it| (it.invariant, it.lines.last().copied()));
+        let expected = (!name.contains(' ')).then_some((name, Some(trace.len() as u64)));
+        assert_eq!(
+            (first, &report.malformed),
+            (expected, &None),
+            "{name}: {rest}: {:?}",
+            report.violations
+        );
+    }
+}
+
+#[test]
+fn a_clock_line_counts_as_a_line_and_as_nothing_else() {
+    let mut trace = after_beginning("b propose term=2");
+    trace.insert(0, explain::clock_line(5));
+    let checker = checked(&trace);
+    let report = checker.report();
+    assert_eq!((report.events, checker.slips().count()), (15, 0));
+    assert_eq!(report.violations[0].lines.last(), Some(&16));
+}
+
 #[test]
 fn each_invariant_is_broken_by_the_last_line_of_its_cases() {
     let cases = "\
@@ -60,6 +90,9 @@ one-vote: b stored vote=[2,'c']
 one-vote: B_ASKS; c ask term=3 last=[2,2]; b stored vote=[3,'c']
 rising-terms: b stored term=1
 rising-terms: c ask term=3 last=[2,2]; b stored term=3 vote=[3,'c']; b grant term=3 to='c'; b ack term=2 last=2
+rising-terms: B_ASKS; c stored term=3 vote=[3,'b']; c grant term=3 to='b'; c grant term=2 to='a'
+rising-terms: B_ASKS; c stored term=3 vote=[3,'b']; c stored vote=[2,'a']; c stored vote=[3,'b']; c grant term=3 to='b'; c grant term=2 to='a'
+rising-terms: c stored term=2 vote=[2,'a']; B_ASKS; c stored term=3 vote=[3,'b']; c grant term=3 to='b'; c start term=3; c grant term=2 to='a'
 rising-commits: a commit last=1
 durable-first: c stored term=2; c grant term=2 to='a'
 durable-first: c stored entries=[[2,2,20]]; c ack term=2 last=2
@@ -121,6 +154,7 @@ read-up-to-date: a start term=2 entries=[[1,1,['a','b','c']],[2,2,20]]; a read i
 fn what_correct_libraries_do_is_no_violation() {
     let cases = "\
 a batch passes through a term: c stored term=3; c grant term=2 to='a'; c ack term=2 last=2
+grants leave in another order than their votes were stored: c stored term=2 vote=[2,'a']; B_ASKS; c stored term=3 vote=[3,'b']; c grant term=3 to='b'; c grant term=2 to='a'
 a candidate dies before it stores its vote: c ask term=3 last=[1,1]; c start term=1; B_ASKS; c stored term=3 vote=[3,'b']; c grant term=3 to='b'
 a write outlives its line: c start term=2 entries=[[1,1,['a','b','c']],[2,2,20]]; c ack term=2 last=2
 a wipe ends all promises: b wipe node='b'; b start term=0 vote=[0,''] entries=[]
@@ -377,52 +411,6 @@ fn no_number_is_too_large_or_too_small() {
     }
 }
 
-/// a leads ballot 11 with the promise of b. Slot 1 is chosen.
-const PAXOS: &str = "
-    a start protocol='multi-paxos' term=0 entries=[]; b start term=0 entries=[]; c start term=0 entries=[]
-    a members last=0 voters=['a','b','c']; a stored term=11 vote=[11,'a']; b stored term=11 vote=[11,'a']; b grant term=11 to='a'
-    a propose term=11 entries=[[1,11,10]]; a stored entries=[[1,11,10]]; b stored entries=[[1,11,10]]
-    b ack term=11 first=1 last=1; a apply entry=[1,11,10] after=0";
-const C_LEADS: &str = "c stored term=23 vote=[23,'c']; a stored term=23 vote=[23,'c']; a grant term=23 to='c'; c propose term=23";
-
-#[test]
-fn paxos_is_judged_by_its_own_rules() {
-    let cases = "\
-rising-terms: C_LEADS; a ack term=11 first=1 last=1
-durable-first: b stored entries=[[3,11,30]]; b ack term=11 first=1 last=3
-promise-kept: b start term=11 entries=[]
-leader-needs-quorum: c stored term=23 vote=[23,'c']; c propose term=23
-leader-completeness: C_LEADS; c propose term=23 entries=[[1,23,null]]
-log-matching: a propose term=11 entries=[[1,11,12]]
-commit-needs-quorum: a stored entries=[[2,11,20]]; C_LEADS; c stored entries=[[2,23,20]]; c apply entry=[2,23,20]
-commit-needs-quorum: a members last=1 voters=['a','c']; a stored entries=[[2,11,20]]; b stored entries=[[2,11,20]]; a apply entry=[2,11,20]
-same-entries: c apply entry=[1,0,null]
-slots come in any order: b stored entries=[[3,11,30]]; b stored entries=[[2,11,20]]; b ack term=11 first=1 last=3
-a chosen slot needs no write: C_LEADS; b ack term=23 first=1 last=1; b start term=11 entries=[[1,11,10]]; b ack term=11 first=1 last=1
-a slot was chosen before the trace: c start term=0 snapshot=[5,0] entries=[]; a apply entry=[2,3,20]
-a learner does not know the ballot: c apply entry=[1,5,10]; c stored entries=[[1,5,50]]";
-    for (name, rest) in cases.lines().filter_map(|it| it.split_once(": ")) {
-        let trace = lines(&format!("{PAXOS}; {}", rest.replace("C_LEADS", C_LEADS)));
-        let report = report(&trace);
-        let first = report
-            .violations
-            .first()
-            .map(|it| (it.invariant, it.lines.last().copied()));
-        // A case that is named by a sentence is correct.
-        let expected = (!name.contains(' ')).then_some((name, Some(trace.len() as u64)));
-        assert_eq!((first, report.malformed), (expected, None), "{rest}");
-    }
-}
-
-#[test]
-fn messages_alone_show_less_of_paxos() {
-    let trace = "a start protocol='multi-paxos' term=1 voters=['a','b']; a ask term=1; b grant term=1 to='a'; a propose term=1; b ack term=1 last=1";
-    assert_eq!(
-        report(&lines(trace)).checked,
-        ["one-leader", "one-vote", "rising-terms",]
-    );
-}
-
 #[test]
 fn what_a_trace_leaves_out_convicts_nobody() {
     let cases = "\
@@ -443,7 +431,7 @@ fn endless_gaps_voters_and_names_are_not_kept() {
     let gaps = (1..=window::RUNS + 9)
         .map(|it| format!("b stored entries=[[{0},11,0]]; b ack term=11 last={0}", 2 * it));
     let voters = (1..=window::NODES).map(|it| format!("b members last={it} voters=[{it}]"));
-    for line in [PAXOS.into()]
+    for line in [paxos::PAXOS.into()]
         .into_iter()
         .chain(gaps)
         .chain(voters)

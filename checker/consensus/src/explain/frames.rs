@@ -272,7 +272,7 @@ impl Frames {
         }
     }
 
-    /// `term`, or `ballot` in Multi-Paxos.
+    /// `term`, or `ballot` in Paxos.
     pub fn term_word(&self) -> &'static str {
         self.reader.term_word()
     }

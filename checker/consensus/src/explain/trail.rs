@@ -128,7 +128,11 @@ impl Candidate {
             Kind::Wipe => self.remove(line, node, Removal::Wipe),
             Kind::Ack if event.term == Some(term) => {
                 let last = event.last.map_or(0, |it| it.index);
-                let first = if is_raft { 0 } else { event.first.unwrap_or(last) };
+                let first = if reader.cluster.has_free_slots() {
+                    event.first.unwrap_or(last)
+                } else {
+                    0
+                };
                 self.vouchers
                     .extend((first..=last).contains(&index).then(|| node.into()));
             }

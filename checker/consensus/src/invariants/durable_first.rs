@@ -1,6 +1,6 @@
 //! A node stores its term, its vote and its entries before it vouches for them (Raft, figure 2).
 //!
-//! A stored later term excuses it. One batch may pass through several terms, and stores only where it has ended. In Paxos, an
+//! A stored later term excuses it. One batch may pass through several terms, and stores only where it has ended. In Multi-Paxos, an
 //! acceptor that knows a slot to be chosen has nothing to write, so an acknowledgement needs only the slot, in any ballot.
 //!
 //! A candidate that asks before it has stored its term may stand in that term again after a crash, perhaps with a shorter log. That is
@@ -9,7 +9,7 @@
 use super::{Breach, InPaxos, Invariant, Step};
 use crate::disk::Disk;
 use crate::event::{Kind, Position};
-use crate::evidence::{ACK, GRANT, LOG, START, TERMS, VOTES};
+use crate::evidence::{ACCEPTED, ACK, GRANT, LOG, START, TERMS, VOTES};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "durable-first",
@@ -23,10 +23,13 @@ fn check(step: &Step<'_>) -> Option<Breach> {
         cluster, node, event, ..
     } = step;
     let (term, disk) = (event.term?, node.present_disk()?);
-    if event.kind == Kind::Ack && !cluster.is_raft() {
+    if event.kind == Kind::Ack && cluster.has_free_slots() {
         let last = event.last?.index;
         let missing = disk.first_missing(event.first.unwrap_or(last), last, |_| true)?;
         return Some(not_stored(missing, term, disk));
+    }
+    if event.kind == Kind::Ack && !cluster.is_raft() && disk.term >= term {
+        return check_sequence(event.last?.index, term, disk);
     }
     let did = match event.kind {
         Kind::Grant => "granted a vote",
@@ -71,6 +74,18 @@ fn check(step: &Step<'_>) -> Option<Breach> {
         .position()
         .or_else(|| cluster.entries.at(leaders_end?, last.index));
     (!disk.holds(entry.map_or(last, Into::into))).then(|| not_stored(last.index, term, disk).needing(TERMS))
+}
+
+/// In Sequence Paxos, only a log that is accepted in a later ballot excuses an acknowledgement.
+fn check_sequence(last: u64, ballot: u64, disk: &Disk) -> Option<Breach> {
+    if let Some(accepted) = disk.accepted.filter(|&it| it < ballot) {
+        let what = format!(
+            "acknowledged entries in term {ballot}, but had stored its log as accepted only in term {accepted}"
+        );
+        return Some(Breach::new(what, [disk.log_line]).needing(ACCEPTED));
+    }
+    let missing = disk.first_missing(0, last, |_| true)?;
+    (disk.accepted.unwrap_or(disk.term) == ballot).then(|| not_stored(missing, ballot, disk))
 }
 
 fn not_stored(index: u64, term: u64, disk: &Disk) -> Breach {

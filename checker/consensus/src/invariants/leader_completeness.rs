@@ -1,19 +1,25 @@
 //! A leader has every entry that was committed in an earlier term (Raft, section 5.4). In Paxos it may fetch them later, but
-//! proposes no other value for their slots (Paxos Made Simple, P2b).
+//! proposes no other value for their slots (Paxos Made Simple, P2b). In Sequence Paxos, every log that is accepted in its ballot has them.
 
 use super::{Breach, InPaxos, Invariant, Step};
-use crate::event::Kind;
-use crate::evidence::{APPLY, ASK, COMMITTED, ENTRY, PROPOSE};
+use crate::event::{Kind, Protocol};
+use crate::evidence::{ACCEPTED, APPLY, ASK, COMMITTED, ENTRY, LOG, PROPOSE, START, VOTERS};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "leader-completeness",
     needs: &[ASK | PROPOSE | COMMITTED],
-    in_paxos: InPaxos::Needs(&[PROPOSE | ENTRY | APPLY]),
+    in_paxos: InPaxos::NeedsEach {
+        multi: &[PROPOSE | ENTRY | APPLY],
+        sequence: &[START | VOTERS | LOG | ACCEPTED],
+    },
     start: || Box::new(check),
 };
 
 fn check(step: &Step<'_>) -> Option<Breach> {
     let &Step { cluster, event, .. } = step;
+    if cluster.protocol == Protocol::SequencePaxos && event.kind != Kind::Propose {
+        return check_accepted_log(step);
+    }
     if !cluster.is_raft() {
         let term = event.term_of(Kind::Propose)?;
         return event.entries().iter().find_map(|entry| {
@@ -44,4 +50,32 @@ fn check(step: &Step<'_>) -> Option<Breach> {
         (other.map(|it| (it.0.to_string(), it.1))).or(beyond.map(|it| (format!("entry {}", it.0), it.1)))?;
     let what = format!("became the leader of term {number} without {entry}, which was committed");
     Some(Breach::new(what, [asked, line]))
+}
+
+/// Checks a log when it gets a new ballot. What is appended later comes after all that earlier ballots have chosen.
+fn check_accepted_log(
+    &Step {
+        cluster,
+        node,
+        effect,
+        ..
+    }: &Step<'_>,
+) -> Option<Breach> {
+    let (before, now) = (node.disk.as_ref()?, effect.disk.as_ref()?);
+    let ballot = now.accepted.filter(|_| now.accepted > before.accepted)?;
+    // A snapshot holds only what is chosen.
+    let choices = cluster.chosen.range(now.snapshot.index.checked_add(1)?..);
+    let (slot, choice) = choices
+        .take_while(|it| it.1.ballot < ballot)
+        .find(|&(&slot, choice)| {
+            slot > now.last().index
+                || cluster
+                    .content_on(now, slot)
+                    .is_some_and(|it| *it != choice.content)
+        })?;
+    let what = format!(
+        "accepted a log in term {ballot} without entry {slot}, which was chosen in term {}",
+        choice.ballot
+    );
+    Some(Breach::new(what, [choice.line]).needing(LOG))
 }

@@ -66,12 +66,17 @@ pub(crate) struct Invariant {
     pub(crate) start: fn() -> Check,
 }
 
-/// What becomes of an invariant in Multi-Paxos.
+/// What becomes of an invariant in Multi-Paxos and Sequence Paxos.
 enum InPaxos {
     Same,
     /// It rests on other evidence.
     Needs(&'static [Evidence]),
-    /// It is no rule of that protocol.
+    /// That evidence differs between the two.
+    NeedsEach {
+        multi: &'static [Evidence],
+        sequence: &'static [Evidence],
+    },
+    /// It is no rule of these protocols.
     Void,
 }
 
@@ -79,6 +84,8 @@ impl Invariant {
     pub(crate) fn needs(&self, cluster: &Cluster) -> &'static [Evidence] {
         match self.in_paxos {
             InPaxos::Needs(needs) if !cluster.is_raft() => needs,
+            InPaxos::NeedsEach { multi, .. } if cluster.has_free_slots() => multi,
+            InPaxos::NeedsEach { sequence, .. } if !cluster.is_raft() => sequence,
             _ => self.needs,
         }
     }

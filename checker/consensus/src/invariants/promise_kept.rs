@@ -1,9 +1,14 @@
 //! What a node has stored or vouched for stays on its disk, also across a restart. Only a later leader may replace entries, and
 //! never those that were committed before it (Raft, sections 5.3 and 5.4).
 
+mod raft;
+mod sequence_paxos;
+
+use std::collections::BTreeMap;
+
 use super::{Breach, InPaxos, Invariant, Step};
 use crate::disk::Disk;
-use crate::event::Kind;
+use crate::event::{Kind, Name, Position, Protocol};
 use crate::evidence::{LOG, PROPOSE, START, TERMS, VOTES};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
@@ -11,13 +16,20 @@ pub(crate) const INVARIANT: Invariant = Invariant {
     needs: &[START | TERMS | VOTES | LOG],
     in_paxos: InPaxos::Same,
     start: || {
-        let mut clears_votes = false;
-        Box::new(move |step| check(&mut clears_votes, step))
+        let mut memory = Memory::default();
+        Box::new(move |step| check(&mut memory, step))
     },
 };
 
-/// `clears_votes` is whether a node has been seen to clear its vote once the term had a leader.
-fn check(clears_votes: &mut bool, step: &Step<'_>) -> Option<Breach> {
+#[derive(Default)]
+struct Memory {
+    /// Whether a node has been seen to clear its vote once the term had a leader.
+    clears_votes: bool,
+    /// For each node, the line of an acknowledgement whose entries it has safely given up.
+    released_acks: BTreeMap<Name, u64>,
+}
+
+fn check(memory: &mut Memory, step: &Step<'_>) -> Option<Breach> {
     let (before, now) = (step.node.disk.as_ref()?, step.effect.disk.as_ref()?);
     let is_start = step.event.kind == Kind::Start;
     let lost = if is_start { "restarted without" } else { "removed" };
@@ -31,13 +43,18 @@ fn check(clears_votes: &mut bool, step: &Step<'_>) -> Option<Breach> {
             [line],
         ));
     }
+    if is_start && let Some((ballot, higher)) = now.accepted.zip(before.accepted).filter(|it| it.0 < it.1) {
+        let what =
+            format!("restarted with a log of term {ballot}, although it had accepted one in term {higher}");
+        return Some(Breach::new(what, [before.log_line]));
+    }
     let lost_vote = step.event.vote.as_ref().and_then(|stored| {
         let vote = step.node.votes.get(&now.term)?;
         let is_lost = stored.0 < now.term || stored.0 == now.term && step.cluster.is_blank(stored);
         (is_lost && (is_start || step.event.term.is_some())).then(|| {
             // A process may die between such a write and its line.
-            let is_for_leader = step.cluster.leader(now.term).is_some() && (!is_start || *clears_votes);
-            *clears_votes |= is_for_leader;
+            let is_for_leader = step.cluster.leader(now.term).is_some() && (!is_start || memory.clears_votes);
+            memory.clears_votes |= is_for_leader;
             let what = format!(
                 "{lost} its vote for {} in term {}",
                 step.cluster.label(&vote.to),
@@ -48,7 +65,10 @@ fn check(clears_votes: &mut bool, step: &Step<'_>) -> Option<Breach> {
         })
     });
     let may_lose_entry = step.event.changes_log() && lost_vote.as_ref().is_none_or(|it| it.safe_if.is_some());
-    let Some(mut breach) = may_lose_entry.then(|| lost_entry(step, before, now)).flatten() else {
+    let Some(mut breach) = may_lose_entry
+        .then(|| lost_entry(&mut memory.released_acks, step, before, now))
+        .flatten()
+    else {
         return lost_vote;
     };
     breach.what = format!("{lost} {}", breach.what);
@@ -58,12 +78,14 @@ fn check(clears_votes: &mut bool, step: &Step<'_>) -> Option<Breach> {
 }
 
 fn lost_entry(
-    &Step {
-        cluster, node, event, ..
-    }: &Step<'_>,
+    released_acks: &mut BTreeMap<Name, u64>,
+    step: &Step<'_>,
     before: &Disk,
     now: &Disk,
 ) -> Option<Breach> {
+    let &Step {
+        cluster, node, event, ..
+    } = step;
     if now.first_missing(0, before.snapshot.index, |_| true).is_some() {
         return Some(Breach::new(
             format!(
@@ -73,25 +95,22 @@ fn lost_entry(
             [before.log_line],
         ));
     }
-    if let Some(lost) = before.first_lost(now, cluster.protocol) {
-        let stored = || Breach::new(format!("{lost}, which it had stored"), [before.log_line]);
-        if !cluster.is_raft() {
-            return Some(stored());
+    let breach = match (cluster.protocol, before.first_lost(now, cluster.protocol)) {
+        (Protocol::SequencePaxos, _) => sequence_paxos::check_loss(step, before, now),
+        (_, None) => None,
+        (Protocol::MultiPaxos, Some(lost)) => Some(had_stored(lost, before)),
+        (Protocol::Raft, Some(lost)) if raft::is_safe_cut(step, before, now, lost) => {
+            released_acks.extend(node.acked.map(|it| (event.by.clone(), it.1)));
+            None
         }
-        // It follows no leader from before this term any more.
-        let term = before.last().term.max(node.acked.map_or(0, |it| it.0.0));
-        if let Some((committed, line)) = cluster.committed_by(term)
-            && cluster.entries.at(committed, lost.index) == Some(lost)
-        {
-            return Some(
-                Breach::new(format!("{lost}, which was committed"), [before.log_line, line]).needing(LOG),
-            );
-        }
-        if event.kind == Kind::Start && cluster.led_term <= lost.term {
-            return Some(stored().needing(PROPOSE | LOG));
-        }
+        (Protocol::Raft, Some(lost)) => raft::check_loss(step, before, lost),
+    };
+    if breach.is_some() {
+        return breach;
     }
-    let ((term, acked), line) = node.acked?;
+    let ((term, acked), line) = node
+        .acked
+        .filter(|it| released_acks.get(&event.by) != Some(&it.1))?;
     // An entry that it never stored breaks another invariant.
     let had_it = event.kind == Kind::Start || before.holds(acked);
     (cluster.led_term <= term && had_it && !now.holds(acked)).then(|| {
@@ -101,4 +120,8 @@ fn lost_entry(
         )
         .needing(PROPOSE)
     })
+}
+
+fn had_stored(lost: Position, before: &Disk) -> Breach {
+    Breach::new(format!("{lost}, which it had stored"), [before.log_line])
 }

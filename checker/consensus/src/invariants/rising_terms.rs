@@ -1,6 +1,7 @@
 //! A node never goes back to an earlier term, on its disk or in what it agrees to (Raft, section 5.1).
 //!
-//! One batch may store a new term and then send the answers of the old one, so answers are compared only with answers.
+//! One batch may store a new term and then send the answers of the old one, so answers are compared only with answers. And the tasks of
+//! an asynchronous library may send their grants in any order. A grant whose vote was stored in time is only a late message.
 
 use super::{Breach, InPaxos, Invariant, Step};
 use crate::event::Kind;
@@ -14,7 +15,20 @@ pub(crate) const INVARIANT: Invariant = Invariant {
 };
 
 fn check(&Step { node, event, .. }: &Step<'_>) -> Option<Breach> {
+    if let (Kind::Stored, Some(ballot), Some(disk)) = (event.kind, event.accepted, node.present_disk())
+        && let Some(higher) = disk.accepted.filter(|&it| it > ballot)
+    {
+        let what = format!("accepted a log in term {ballot}, after it had accepted one in term {higher}");
+        return Some(Breach::new(what, [disk.log_line]));
+    }
     let term = event.term?;
+    let is_late_grant = || {
+        event.kind == Kind::Grant
+            && event
+                .to
+                .clone()
+                .is_some_and(|to| node.timely_votes.contains(&(term, to)))
+    };
     let (did, (higher, line), had) = match event.kind {
         Kind::Stored => (
             "stored",
@@ -25,7 +39,7 @@ fn check(&Step { node, event, .. }: &Step<'_>) -> Option<Breach> {
         Kind::Ack => ("acknowledged entries in", node.promised, "agreed to"),
         _ => return None,
     };
-    (term < higher).then(|| {
+    (term < higher && !is_late_grant()).then(|| {
         Breach::new(
             format!("{did} term {term}, after it had {had} term {higher}"),
             [line],

@@ -31,7 +31,17 @@ fn check(
                 .filter(|_| cluster.is_raft())
                 .map(|it| (&it.0, it.1, "logged"))
         };
-        if let Some((_, line, how)) = applied.or_else(logged).filter(|it| *it.0 != entry.content) {
+        let chosen = || {
+            cluster
+                .chosen
+                .get(&entry.index)
+                .map(|it| (&it.content, it.line, "chosen"))
+        };
+        if let Some((_, line, how)) = applied
+            .or_else(logged)
+            .or_else(chosen)
+            .filter(|it| *it.0 != entry.content)
+        {
             return Some(Breach::new(
                 format!(
                     "applied another entry {} than the one that was {how} before",
