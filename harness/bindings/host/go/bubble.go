@@ -16,11 +16,11 @@ import (
 )
 
 // runInBubble carries out one run. It returns the `begin` of the next, or false at the end of the input.
-func runInBubble(begin command, input *bufio.Reader, output *output, start func(*Life) Node) (next command, more bool) {
+func (p program) runInBubble(begin command, input *bufio.Reader, output *output) (next command, more bool) {
 	if begin.name != "begin" {
 		check(fmt.Errorf("the first command is %q, and not begin", begin.name))
 	}
-	r := &run{start: start, output: output}
+	r := &run{program: p, output: output}
 	check(json.Unmarshal([]byte(begin.rest), &r.settings))
 	output.unbuffered = r.settings.Logs
 	inBubble(func() {

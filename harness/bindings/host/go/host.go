@@ -43,6 +43,7 @@ package host
 import (
 	"encoding/json"
 	"os"
+	"time"
 )
 
 // Node is your node between a start and a crash.
@@ -76,8 +77,27 @@ func Wanted() bool {
 // stop, voter, learner, demote, remove, transfer and snapshot.
 //
 // Main calls start for each start of a node. That function must wait neither for time nor for a message, and its writes are durable at once.
-func Main(optionalCommands []string, start func(*Life) Node) {
-	mainOfProcess(optionalCommands, start)
+func Main(optionalCommands []string, start func(*Life) Node, options ...Option) {
+	p := program{optionalCommands: optionalCommands, start: start}
+	for _, option := range options {
+		option(&p)
+	}
+	p.main()
+}
+
+// program is what the caller of Main has said.
+type program struct {
+	optionalCommands []string
+	start            func(*Life) Node
+	electionTimeout  time.Duration
+}
+
+// Option is an optional argument of Main.
+type Option func(*program)
+
+// ElectionTimeout lets your nodes keep their usual timeouts. The clock then runs at such a speed that this one lasts Settings.Election ticks.
+func ElectionTimeout(shortest time.Duration) Option {
+	return func(p *program) { p.electionTimeout = shortest }
 }
 
 // Settings are the same for all nodes of a run.

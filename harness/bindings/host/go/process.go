@@ -25,7 +25,7 @@ const (
 	unreadVariable = "PARTITA_HOST_UNREAD"
 )
 
-func mainOfProcess(optionalCommands []string, start func(*Life) Node) {
+func (p program) main() {
 	// A second thread or a collection would change the order in which goroutines run.
 	runtime.GOMAXPROCS(1)
 	debug.SetGCPercent(-1)
@@ -37,13 +37,13 @@ func mainOfProcess(optionalCommands []string, start func(*Life) Node) {
 	input := bufio.NewReader(io.MultiReader(handedOver, pipe(syscall.Stdin)))
 	output := &output{pipe: pipe(syscall.Stdout)}
 	if !restarted {
-		output.begin("host 1").text(strings.Join(optionalCommands, " ")).end()
+		output.begin("host 1").text(strings.Join(p.optionalCommands, " ")).end()
 		output.flush()
 	}
 
 	var live, liveAtFirst uint64
 	for begin, more := readCommand(input); more; {
-		begin, more = runInBubble(begin, input, output, start)
+		begin, more = p.runInBubble(begin, input, output)
 		if !more || memoryInUse() < live+collectAfter {
 			continue
 		}

@@ -14,8 +14,8 @@ const mostNodes = 9
 
 // run is all that the host knows from one `begin` to the next. It lives in one bubble.
 type run struct {
+	program
 	settings Settings
-	start    func(*Life) Node
 	output   *output
 	began    time.Time
 	slots    [mostNodes + 1]slot
@@ -44,7 +44,7 @@ type write struct {
 func (r *run) carryOut(command *command) {
 	switch command.name {
 	case "time":
-		time.Sleep(time.Duration(command.number())*time.Microsecond - time.Since(r.began))
+		time.Sleep(r.scaled(time.Duration(command.number())*time.Microsecond) - time.Since(r.began))
 	case "start":
 		r.startNode(command.number())
 	case "tick":
@@ -81,6 +81,15 @@ func (r *run) carryOut(command *command) {
 		life.spawn(func() { life.serve(id, request) })
 	}
 	synctest.Wait()
+}
+
+// scaled turns the simulator's time into that of the nodes.
+func (r *run) scaled(elapsed time.Duration) time.Duration {
+	if r.electionTimeout == 0 {
+		return elapsed
+	}
+	speed := float64(r.electionTimeout) / float64(time.Duration(r.settings.Election)*Tick)
+	return time.Duration(float64(elapsed) * speed)
 }
 
 func (r *run) life(number int) *Life {
