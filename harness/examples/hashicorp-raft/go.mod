@@ -1,10 +1,12 @@
 module example/hashicorp-raft
 
-go 1.22
+go 1.26
 
 require (
+	github.com/hashicorp/go-hclog v1.6.2
 	github.com/hashicorp/raft v1.7.2
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
+	partita/host v0.0.0
 	partita/trace/hashicorp-raft v0.0.0
 )
 
@@ -12,7 +14,6 @@ require (
 	github.com/armon/go-metrics v0.4.1 // indirect
 	github.com/boltdb/bolt v1.3.1 // indirect
 	github.com/fatih/color v1.13.0 // indirect
-	github.com/hashicorp/go-hclog v1.6.2 // indirect
 	github.com/hashicorp/go-immutable-radix v1.0.0 // indirect
 	github.com/hashicorp/go-metrics v0.5.4 // indirect
 	github.com/hashicorp/go-msgpack/v2 v2.1.2 // indirect
@@ -26,5 +27,6 @@ require (
 
 replace (
 	partita => ../../bindings/go
+	partita/host => ../../bindings/host/go
 	partita/trace/hashicorp-raft => ../../bindings/trace/hashicorp-raft
 )

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"hash/crc32"
 	"io"
@@ -9,14 +10,22 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// command appends its value to a list, or reads the list if it has none.
-type command struct {
-	Key   string
-	Value json.RawMessage `json:",omitempty"`
+// A command is one of these bytes, then the eight bytes of the value if it appends, and then the key.
+const (
+	appends = 'a'
+	reads   = 'r'
+)
+
+func appendCommand(key string, value int64) []byte {
+	return append(binary.BigEndian.AppendUint64([]byte{appends}, uint64(value)), key...)
+}
+
+func readCommand(key string) []byte {
+	return append([]byte{reads}, key...)
 }
 
 type state struct {
-	Lists    map[string][]json.RawMessage
+	Lists    map[string][]int64
 	Applied  uint64
 	Checksum uint32
 }
@@ -27,27 +36,26 @@ type machine struct {
 }
 
 func newMachine() *machine {
-	return &machine{state: state{Lists: map[string][]json.RawMessage{}}}
+	return &machine{state: state{Lists: map[string][]int64{}}}
 }
 
 func (m *machine) Apply(entry *raft.Log) any {
-	var call command
-	check(json.Unmarshal(entry.Data, &call))
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
 	m.state.Applied = entry.Index
 	m.state.Checksum = crc32.Update(m.state.Checksum, crc32.IEEETable, entry.Data)
-	if call.Value == nil {
-		return append([]json.RawMessage{}, m.state.Lists[call.Key]...)
+	if entry.Data[0] == reads {
+		return append([]int64{}, m.state.Lists[string(entry.Data[1:])]...)
 	}
-	m.state.Lists[call.Key] = append(m.state.Lists[call.Key], call.Value)
+	value, key := int64(binary.BigEndian.Uint64(entry.Data[1:9])), string(entry.Data[9:])
+	m.state.Lists[key] = append(m.state.Lists[key], value)
 	return nil
 }
 
-func (m *machine) read(key string) (list []json.RawMessage, applied uint64) {
+func (m *machine) read(key string) (list []int64, applied uint64) {
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
-	return append([]json.RawMessage{}, m.state.Lists[key]...), m.state.Applied
+	return append([]int64{}, m.state.Lists[key]...), m.state.Applied
 }
 
 // storingMembers only needs to have its method. Without it, the library takes no snapshot between a change of members and the next command.

@@ -1,70 +1,67 @@
-// This server replicates lists with github.com/hashicorp/raft. Only its calls of rafttrace are there for Partita.
+// This program replicates lists with github.com/hashicorp/raft. It is a real server, or a host for Partita's simulator. The two share
+// server.go, and differ in their disk, their network and their clients.
 package main
 
 import (
+	"context"
+	"flag"
 	"log"
 	"net/http"
 	"os"
 	"os/signal"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/hashicorp/raft"
 
-	rafttrace "partita/trace/hashicorp-raft"
+	"partita/host"
 )
 
 func main() {
-	config := parseOptions()
-	tcp := must(raft.NewTCPTransportWithConfig(*peerAddress, nil, &raft.NetworkTransportConfig{
-		MaxPool: 3, Timeout: time.Second, MaxRPCsInFlight: *inFlight,
-	}))
-	var transport raft.Transport = tcp
-	if !*fast {
-		transport = withoutFastPath{tcp}
+	if host.Wanted() {
+		runHost()
+	} else {
+		runServer()
 	}
-	snapshots := openSnapshots(*data)
-	store := openStore(*data, func(empty store) {
-		if *cluster != "" {
-			check(raft.BootstrapCluster(config, empty, empty, snapshots, transport, firstMembers()))
-		}
-	})
-	machine := newMachine()
-	var fsm raft.FSM = machine
-	if *storeMembers {
-		fsm = storingMembers{machine}
-	}
-	node := must(rafttrace.NewRaft(config, fsm, store, store, snapshots, rafttrace.Mangled(*mangle, transport)))
-	go func() { log.Fatal(http.ListenAndServe(*address, (&server{node: node, machine: machine}).routes())) }()
-
-	stopped := make(chan os.Signal, 1)
-	signal.Notify(stopped, syscall.SIGTERM)
-	for node.State() != raft.Shutdown {
-		select {
-		case <-stopped:
-			check(node.Shutdown().Error())
-			check(store.Close())
-			return
-		case <-time.After(electionTimeout):
-		}
-	}
-	// With ShutdownOnRemove the library ends a leader that is removed, and also one that is only demoted. A supervisor would restart it.
-	check(syscall.Exec(must(os.Executable()), os.Args, os.Environ()))
 }
 
-func firstMembers() (members raft.Configuration) {
-	for _, member := range strings.Split(*cluster, ",") {
+// runServer takes flags from the variable OPTIONS, and then from the command line.
+func runServer() {
+	name := flag.String("name", "", "this node's id")
+	address := flag.String("address", "", "where to listen for clients")
+	peerAddress := flag.String("peer-address", "", "where to listen for other nodes")
+	data := flag.String("data", "", "the data directory, which must exist")
+	cluster := flag.String("cluster", "", "the first members, as NAME=ADDRESS,...; empty for a node that waits to be added")
+	options := defineOptions(flag.CommandLine)
+	check(flag.CommandLine.Parse(append(strings.Fields(os.Getenv("OPTIONS")), os.Args[1:]...)))
+	config := options.raftConfig(raft.ServerID(*name))
+
+	tcp := must(raft.NewTCPTransportWithConfig(*peerAddress, nil, &raft.NetworkTransportConfig{
+		MaxPool: 3, Timeout: networkTimeout, MaxRPCsInFlight: options.inFlight,
+	}))
+	snapshots := openSnapshots(*data, options.syncSnapshots)
+	store := openStore(*data, func(empty store) {
+		if *cluster != "" {
+			check(raft.BootstrapCluster(config, empty, empty, snapshots, tcp, firstMembers(*cluster)))
+		}
+	})
+	server := startServer(options, config, store, snapshots, tcp)
+	go func() { log.Fatal(http.ListenAndServe(*address, server.routes())) }()
+
+	terminated, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	if server.endsItself(terminated.Done()) {
+		check(syscall.Exec(must(os.Executable()), os.Args, os.Environ()))
+	}
+	server.stop()
+}
+
+func firstMembers(cluster string) (members raft.Configuration) {
+	for member := range strings.SplitSeq(cluster, ",") {
 		id, address, _ := strings.Cut(member, "=")
 		members.Servers = append(members.Servers, raft.Server{ID: raft.ServerID(id), Address: raft.ServerAddress(address)})
 	}
 	return members
 }
-
-// withoutFastPath ignores the handler, as a transport may, so that heartbeats queue up with all other requests.
-type withoutFastPath struct{ *raft.NetworkTransport }
-
-func (withoutFastPath) SetHeartbeatHandler(func(raft.RPC)) {}
 
 func check(err error) {
 	if err != nil {

@@ -2,45 +2,53 @@ package main
 
 import (
 	"flag"
-	"os"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-var (
-	name        = flag.String("name", "", "this node's id")
-	address     = flag.String("address", "", "where to listen for clients")
-	peerAddress = flag.String("peer-address", "", "where to listen for other nodes")
-	data        = flag.String("data", "", "the data directory, which must exist")
-	cluster     = flag.String("cluster", "", "the first members, as NAME=ADDRESS,...; empty for a node that waits to be added")
-
-	// cluster.toml says what these mean.
-	reads         = flag.String("reads", "verify", "")
-	fast          = flag.Bool("fast", true, "")
-	inFlight      = flag.Int("in-flight", raft.DefaultMaxRPCsInFlight, "")
-	storeMembers  = flag.Bool("store-members", false, "")
-	syncSnapshots = flag.Bool("sync-snapshots", false, "")
-	mangle        = flag.Int("mangle", 0, "")
-)
-
 const electionTimeout = 300 * time.Millisecond
 
-// parseOptions takes flags from the variable OPTIONS, and then from the command line.
-func parseOptions() *raft.Config {
-	config := raft.DefaultConfig()
-	preVote := flag.Bool("pre-vote", true, "")
-	flag.DurationVar(&config.LeaderLeaseTimeout, "lease", electionTimeout/2, "")
-	flag.IntVar(&config.MaxAppendEntries, "batch", config.MaxAppendEntries, "")
-	flag.BoolVar(&config.BatchApplyCh, "batch-apply", config.BatchApplyCh, "")
-	flag.Uint64Var(&config.SnapshotThreshold, "snapshot-every", config.SnapshotThreshold, "")
-	flag.Uint64Var(&config.TrailingLogs, "trailing", config.TrailingLogs, "")
-	flag.BoolVar(&config.ShutdownOnRemove, "shutdown-on-remove", config.ShutdownOnRemove, "")
-	check(flag.CommandLine.Parse(append(strings.Fields(os.Getenv("OPTIONS")), os.Args[1:]...)))
+// options has the variables of cluster.toml, which says what they mean.
+type options struct {
+	config        *raft.Config
+	reads         string
+	preVote       bool
+	fast          bool
+	inFlight      int
+	storeMembers  bool
+	syncSnapshots bool
+	mangle        int
+	stalls        bool
+}
 
-	config.LocalID, config.LogLevel, config.PreVoteDisabled = raft.ServerID(*name), "INFO", !*preVote
+// defineOptions returns the options that these flags will fill.
+func defineOptions(flags *flag.FlagSet) *options {
+	config := raft.DefaultConfig()
 	config.HeartbeatTimeout, config.ElectionTimeout = electionTimeout, electionTimeout
 	config.SnapshotInterval = 250 * time.Millisecond
-	return config
+	config.LogLevel = "INFO"
+	flags.DurationVar(&config.LeaderLeaseTimeout, "lease", electionTimeout/2, "")
+	flags.IntVar(&config.MaxAppendEntries, "batch", config.MaxAppendEntries, "")
+	flags.BoolVar(&config.BatchApplyCh, "batch-apply", config.BatchApplyCh, "")
+	flags.Uint64Var(&config.SnapshotThreshold, "snapshot-every", config.SnapshotThreshold, "")
+	flags.Uint64Var(&config.TrailingLogs, "trailing", config.TrailingLogs, "")
+	flags.BoolVar(&config.ShutdownOnRemove, "shutdown-on-remove", config.ShutdownOnRemove, "")
+
+	o := &options{config: config}
+	flags.StringVar(&o.reads, "reads", "verify", "")
+	flags.BoolVar(&o.preVote, "pre-vote", true, "")
+	flags.BoolVar(&o.fast, "fast", true, "")
+	flags.IntVar(&o.inFlight, "in-flight", raft.DefaultMaxRPCsInFlight, "")
+	flags.BoolVar(&o.storeMembers, "store-members", false, "")
+	flags.BoolVar(&o.syncSnapshots, "sync-snapshots", false, "")
+	flags.IntVar(&o.mangle, "mangle", 0, "")
+	flags.BoolVar(&o.stalls, "stalls", false, "")
+	return o
+}
+
+// raftConfig completes the library's configuration, once the flags are set.
+func (o *options) raftConfig(id raft.ServerID) *raft.Config {
+	o.config.LocalID, o.config.PreVoteDisabled = id, !o.preVote
+	return o.config
 }

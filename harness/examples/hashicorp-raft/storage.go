@@ -51,9 +51,9 @@ type snapshotStore struct {
 	directory string
 }
 
-func openSnapshots(directory string) raft.SnapshotStore {
-	snapshots := snapshotStore{must(raft.NewFileSnapshotStore(directory, 2, os.Stderr)), filepath.Join(directory, "snapshots")}
-	if !*syncSnapshots {
+func openSnapshots(directory string, syncDirectories bool) raft.SnapshotStore {
+	snapshots := snapshotStore{must(raft.NewFileSnapshotStore(directory, keptSnapshots, os.Stderr)), filepath.Join(directory, "snapshots")}
+	if !syncDirectories {
 		return snapshots.FileSnapshotStore
 	}
 	// The previous process may have died between the rename of a snapshot and the sync after it.

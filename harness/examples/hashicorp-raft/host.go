@@ -1,0 +1,150 @@
+package main
+
+import (
+	"flag"
+	"strconv"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"partita/host"
+)
+
+func runHost() {
+	commands := []string{"stop", "voter", "learner", "demote", "remove", "transfer", "snapshot"}
+	// The library's backoff is fixed, so the nodes keep the timeouts of the real server.
+	host.Main(commands, startHosted, host.ElectionTimeout(electionTimeout))
+}
+
+// hostedNode is a server in the host. Its id and its address are both its name, such as "n1".
+type hostedNode struct {
+	server  *server
+	network *hostedNetwork
+	// This is closed once Stop has taken over the node's end.
+	stopping chan struct{}
+}
+
+func startHosted(life *host.Life) host.Node {
+	options := optionsFrom(life.Variables)
+	config := options.raftConfig(idOf(life.Number))
+	config.Logger = newHostedLogger(life, options.stalls)
+	network := newHostedNetwork(life, options.inFlight)
+	disk := host.Disk(life, newDisk)
+	store, snapshots := newHostedStore(life, disk, options.stalls), hostedSnapshots{life, disk}
+	if life.Number <= life.Voters && !must(raft.HasExistingState(store, store, snapshots)) {
+		check(raft.BootstrapCluster(config, store, store, snapshots, network, founders(life.Voters)))
+	}
+	node := &hostedNode{startServer(options, config, store, snapshots, network), network, make(chan struct{})}
+	go func() {
+		if node.server.endsItself(node.stopping) {
+			life.Exit()
+		}
+	}()
+	return node
+}
+
+// optionsFrom sets each flag from the variable of its name.
+func optionsFrom(variables map[string]string) *options {
+	flags := flag.NewFlagSet("", flag.ContinueOnError)
+	options := defineOptions(flags)
+	for name, value := range variables {
+		check(flags.Set(strings.ReplaceAll(name, "_", "-"), value))
+	}
+	return options
+}
+
+func founders(count int) (members raft.Configuration) {
+	for number := 1; number <= count; number++ {
+		members.Servers = append(members.Servers, raft.Server{ID: idOf(number), Address: addressOf(number)})
+	}
+	return members
+}
+
+func idOf(number int) raft.ServerID {
+	return raft.ServerID("n" + strconv.Itoa(number))
+}
+
+func addressOf(number int) raft.ServerAddress {
+	return raft.ServerAddress(idOf(number))
+}
+
+func numberOf(id raft.ServerID) int {
+	return must(strconv.Atoi(string(id[1:])))
+}
+
+func (n *hostedNode) Serve(request host.Request) host.Answer {
+	switch request.Command {
+	case "read":
+		list, err := n.server.read(request.Key)
+		if err == nil {
+			return host.List(list)
+		}
+		return answerOf(err)
+	case "append":
+		return answerOf(n.server.append(request.Key, request.Value))
+	default:
+		return answerOf(n.server.change(request.Command, idOf(request.Other), addressOf(request.Other)))
+	}
+}
+
+func answerOf(err error) host.Answer {
+	switch {
+	case err == nil:
+		return host.OK()
+	case hadNoEffect(err):
+		return host.Fail(err)
+	default:
+		return host.Info(err)
+	}
+}
+
+func (n *hostedNode) Status() host.Status {
+	status := host.Status{Term: n.server.node.CurrentTerm()}
+	switch n.server.node.State() {
+	case raft.Leader:
+		status.Role = host.Leader
+	case raft.Candidate:
+		status.Role = host.Candidate
+	}
+	status.Position, _ = n.server.machine.progress()
+	for _, member := range n.server.members() {
+		if member.Suffrage == raft.Voter {
+			status.Voters.Add(numberOf(member.ID))
+		} else {
+			status.Learners.Add(numberOf(member.ID))
+		}
+	}
+	return status
+}
+
+func (n *hostedNode) Stop() {
+	close(n.stopping)
+	n.server.stop()
+}
+
+func (n *hostedNode) Release() {
+	check(n.server.node.Shutdown().Error())
+}
+
+func newHostedLogger(life *host.Life, stalls bool) hclog.Logger {
+	logger := hclog.NewNullLogger()
+	if life.Logs {
+		logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: life.LogWriter(), DisableTime: true})
+	}
+	if stalls {
+		return stallingLogger{logger, life}
+	}
+	return logger
+}
+
+// stallingLogger holds a goroutine at a message, as a slow log would. Otherwise goroutines only switch where they wait anyway.
+type stallingLogger struct {
+	hclog.Logger
+	life *host.Life
+}
+
+func (l stallingLogger) Info(message string, values ...any) {
+	l.Logger.Info(message, values...)
+	l.life.Hold()
+}
