@@ -7,7 +7,7 @@ type edit struct{ file, old, new string }
 
 var edits = []edit{
 	// A bubble has its own random numbers.
-	{"runtime/synctest.go", "type synctestBubble struct {", "type synctestBubble struct {\nseed, draws uint64"},
+	{"runtime/synctest.go", "type synctestBubble struct {", "type synctestBubble struct {\nseed, draws uint64\nranks map[uintptr]uint64"},
 	// They choose among the ready cases of a select, order timers that are due together, and feed math/rand/v2.
 	{"runtime/select.go", "cheaprandn(uint32(norder + 1))", "uint32(bubbleDraw()>>32) % uint32(norder+1)"},
 	{"runtime/time.go", "t.rand = cheaprand()", "t.rand = uint32(bubbleDraw())"},
@@ -18,6 +18,10 @@ var edits = []edit{
 	// Hashes are the same in each process.
 	{"runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(scramble(uint64(i)))"},
 	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = scramble(uint64(i))"},
+	// Addresses are not, so a map with pointers as keys has the order in which they first became keys.
+	{"internal/runtime/maps/runtime_fast64.go", assignPointer, assignPointer + "\nrankOfPointer(key)"},
+	{"internal/runtime/maps/table.go", "it.clearSeq = m.clearSeq\n", "it.clearSeq = m.clearSeq\nit.orderByRank()\n"},
+	{"internal/runtime/maps/table.go", "func (it *Iter) Next() {", "func (it *Iter) Next() {\nif it.dirIdx == byRank { it.nextByRank(); return }"},
 
 	// A goroutine runs until it waits, however slow the machine is.
 	{"runtime/proc.go", "const forcePreemptNS = 10 * 1000 * 1000", "const forcePreemptNS = 1 << 60"},
@@ -25,10 +29,16 @@ var edits = []edit{
 	{"runtime/proc.go", "if pp.schedtick%61 == 0 && !sched.runq.empty() {", "if gomaxprocs > 1 && pp.schedtick%61 == 0 && !sched.runq.empty() {"},
 }
 
+const assignPointer = "func runtime_mapassign_fast64ptr(typ *abi.MapType, m *Map, key unsafe.Pointer) unsafe.Pointer {"
+
+//go:embed additions/maps.go.txt
+var mapsAddition string
+
 //go:embed additions/runtime.go.txt
 var runtimeAddition string
 
 // additions are new files of the standard library.
 var additions = map[string]string{
-	"runtime/partita.go": runtimeAddition,
+	"runtime/partita.go":               runtimeAddition,
+	"internal/runtime/maps/partita.go": mapsAddition,
 }
