@@ -18,6 +18,7 @@ type options struct {
 	inFlight      int
 	storeMembers  bool
 	syncSnapshots bool
+	atomicVotes   bool
 	mangle        int
 	stalls        bool
 }
@@ -42,6 +43,7 @@ func defineOptions(flags *flag.FlagSet) *options {
 	flags.IntVar(&o.inFlight, "in-flight", raft.DefaultMaxRPCsInFlight, "")
 	flags.BoolVar(&o.storeMembers, "store-members", false, "")
 	flags.BoolVar(&o.syncSnapshots, "sync-snapshots", false, "")
+	flags.BoolVar(&o.atomicVotes, "atomic-votes", false, "")
 	flags.IntVar(&o.mangle, "mangle", 0, "")
 	flags.BoolVar(&o.stalls, "stalls", false, "")
 	return o

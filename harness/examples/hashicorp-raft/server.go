@@ -50,10 +50,14 @@ func startServer(options *options, config *raft.Config, store database, snapshot
 	if options.storeMembers {
 		fsm = storingMembers{s.machine}
 	}
+	var stable raft.StableStore = store
+	if options.atomicVotes {
+		stable = &atomicVotes{StableStore: store}
+	}
 	if !options.fast {
 		network = withoutFastPath{network}
 	}
-	s.node = must(rafttrace.NewRaft(config, fsm, store, store, snapshots, rafttrace.Mangled(options.mangle, network)))
+	s.node = must(rafttrace.NewRaft(config, fsm, store, stable, snapshots, rafttrace.Mangled(options.mangle, network)))
 	return s
 }
 
