@@ -1,0 +1,91 @@
+//! What the server does for each request of a client.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use openraft::{ChangeMembers, EmptyNode, ServerState};
+use partita_host::{Answer, Call, Io, Lists, RequestId};
+
+use crate::machine::Machine;
+use crate::network::Message;
+use crate::trace;
+use crate::types::{Raft, encode};
+
+#[derive(Clone)]
+pub struct Server {
+    pub io: Io,
+    pub raft: Raft,
+    pub machine: Machine,
+    pub reads_through_log: bool,
+}
+
+impl Server {
+    pub async fn serve(self, request: RequestId, call: Call) {
+        let answer = match call {
+            Call::Snapshot => outcome(self.raft.trigger().snapshot().await),
+            Call::Read { key } if !self.reads_through_log => self.read(request, &key).await,
+            // The library's own refusal, `ForwardToLeader`, also comes for an entry that it has appended and sent.
+            _ if self.raft.metrics().borrow().state != ServerState::Leader => Answer::fail("not the leader"),
+            Call::Read { key } => self.write(Lists::read_command(&key)).await,
+            Call::Append { key, value } => self.write(Lists::append_command(&key, &value)).await,
+            Call::Learner(node) => outcome(self.raft.add_learner(node, EmptyNode {}, false).await),
+            Call::Voter(node) => self.add_voter(node).await,
+            Call::Demote(node) => {
+                self.change(ChangeMembers::RemoveVoters([node].into()), true)
+                    .await
+            }
+            Call::Remove(node) => self.remove(node).await,
+            Call::Transfer(node) => self.ask_to_stand(node),
+        };
+        self.io.answer(request, answer);
+    }
+
+    async fn write(&self, command: Vec<u8>) -> Answer {
+        match self.raft.client_write(command).await {
+            Ok(response) => response.data.answer.expect("a command has an answer"),
+            Err(_) => Answer::Unknown,
+        }
+    }
+
+    async fn read(&self, request: RequestId, key: &str) -> Answer {
+        trace::read(&self.io, request);
+        if let Err(error) = self.raft.ensure_linearizable().await {
+            return Answer::fail(error);
+        }
+        let state = self.machine.state();
+        trace::serve(&self.io, request, state.applied);
+        state.lists.read(key)
+    }
+
+    async fn add_voter(&self, node: u64) -> Answer {
+        let nodes = BTreeMap::from([(node, EmptyNode {})]);
+        self.change(ChangeMembers::AddVoters(nodes), true).await
+    }
+
+    async fn remove(&self, node: u64) -> Answer {
+        let members = self.raft.metrics().borrow().membership_config.clone();
+        let nodes = BTreeSet::from([node]);
+        if members.voter_ids().any(|voter| voter == node) {
+            self.change(ChangeMembers::RemoveVoters(nodes), false).await
+        } else {
+            self.change(ChangeMembers::RemoveNodes(nodes), false).await
+        }
+    }
+
+    async fn change(&self, change: ChangeMembers<u64, EmptyNode>, keeps_learners: bool) -> Answer {
+        outcome(self.raft.change_membership(change, keeps_learners).await)
+    }
+
+    /// OpenRaft 0.9 has no transfer. The nearest thing is to start an election on the other node, which may lose.
+    fn ask_to_stand(&self, node: u64) -> Answer {
+        if node == self.io.id() {
+            return Answer::Ok;
+        }
+        self.io.send(node, "Elect", encode(&Message::Elect));
+        Answer::Unknown
+    }
+}
+
+/// No error is a certain failure, since a change of members has two steps and the first may have been taken.
+fn outcome<T, E>(result: Result<T, E>) -> Answer {
+    result.map_or(Answer::Unknown, |_| Answer::Ok)
+}
