@@ -1,0 +1,13 @@
+//! Lists that OmniPaxos replicates. The program is a real server, or a host of Partita's simulator.
+//!
+//! Reads go through the log, and the members are fixed.
+
+mod command;
+mod packet;
+mod server;
+mod storage;
+mod trace;
+
+fn main() {
+    partita_host::main::<server::Server>();
+}
