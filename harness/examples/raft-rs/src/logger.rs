@@ -1,23 +1,20 @@
-//! Prints the log of raft-rs.
+//! Passes the log of raft-rs to the node's log.
 
-use slog::{Drain, Level, Logger, Never, OwnedKVList, Record};
+use partita_host::Io;
+use slog::{Drain, Logger, Never, OwnedKVList, Record};
 
-struct StandardError;
+struct NodeLog(Io);
 
-impl Drain for StandardError {
+impl Drain for NodeLog {
     type Ok = ();
     type Err = Never;
 
     fn log(&self, record: &Record, _: &OwnedKVList) -> Result<(), Never> {
-        if record.level().is_at_least(Level::Info) {
-            // With a single write, a kill can't cut off the digits of a term.
-            let line = format!("{} {}\n", record.level(), record.msg());
-            eprint!("{line}");
-        }
+        self.0.log(format_args!("{} {}", record.level(), record.msg()));
         Ok(())
     }
 }
 
-pub fn logger() -> Logger {
-    Logger::root(StandardError, slog::o!())
+pub fn logger(io: &Io) -> Logger {
+    Logger::root(NodeLog(io.clone()), slog::o!())
 }

@@ -1,96 +1,86 @@
 //! Decides what each request of a client means.
 
-use std::collections::BTreeSet;
-
+use partita_host::{Answer, Call, Lists, RequestId};
 use raft::prelude::{ConfChangeSingle, ConfChangeTransition, ConfChangeType, ConfChangeV2};
-use serde_json::{Value, json};
 
-use crate::http::Request;
-use crate::node::Node;
-use crate::settings::Settings;
-use crate::{Result, ids, state};
+use crate::node::Replica;
 
-pub fn handle(node: &mut Node<'_>, settings: &Settings, request: Request) -> Result<()> {
-    let path = request.path.trim_start_matches('/').to_owned();
-    match path.split_once('/').unwrap_or((&path, "")) {
-        ("status", _) => request.answer(200, status(node)),
-        ("snapshot", _) => {
-            node.take_snapshot()?;
-            request.answer(200, "");
-        }
-        ("read", key) if settings.reads_by_index => node.read(request, state::command(key, None)),
-        _ if !node.leads() => request.answer(421, "this node does not lead"),
-        ("read", key) => node.propose(request, state::command(key, None)),
-        ("append", key) => match serde_json::from_slice(&request.body) {
-            Ok(item) => node.propose(request, state::command(key, Some(item))),
-            Err(error) => request.answer(400, error),
-        },
-        (action, number) => match number.parse() {
-            Ok(number) if number == settings.number || settings.peers.contains_key(&number) => {
-                administer(
-                    node,
-                    request,
-                    action,
-                    ids::published(settings, number)?,
-                    settings.joint,
-                );
+impl Replica {
+    pub fn handle(&mut self, request: RequestId, call: Call) {
+        let members = &self.state.members;
+        let is_voter = |id| members.voters.contains(&id);
+        let is_member = |id| is_voter(id) || members.learners.contains(&id);
+        match call {
+            Call::Snapshot => {
+                self.take_snapshot();
+                self.io.answer(request, Answer::Ok);
             }
-            _ => request.answer(404, "there is no such node"),
-        },
-    }
-    Ok(())
-}
-
-fn administer(node: &mut Node<'_>, request: Request, action: &str, id: u64, joint: bool) {
-    let members = node.members.clone();
-    let is_voter = members.voters.contains(&id);
-    let is_member = is_voter || members.learners.contains(&id);
-    let (change_type, is_done) = match action {
-        "transfer" if is_voter => {
-            node.raw.transfer_leader(id);
-            return request.answer(200, "");
+            Call::Read { key } if self.settings.reads_by_index => self.read(request, key),
+            _ if !self.leads() => self.refuse(request, "this node does not lead"),
+            Call::Read { key } => self.propose(request, Lists::read_command(&key)),
+            Call::Append { key, value } => self.propose(request, Lists::append_command(&key, &value)),
+            Call::Transfer(id) if is_voter(id) => {
+                self.raw.transfer_leader(id);
+                self.io.answer(request, Answer::Ok);
+            }
+            Call::Transfer(_) => self.refuse(request, "that node is no voter"),
+            Call::Remove(id) | Call::Demote(id) if members.voters == [id] => {
+                self.refuse(request, "the last voter must stay");
+            }
+            Call::Voter(id) | Call::Learner(id) if self.state.retired.contains(&id) => {
+                self.refuse(request, "that node was removed, and has no new id yet");
+            }
+            _ if self.raw.raft.has_pending_conf() || !members.voters_outgoing.is_empty() => {
+                self.refuse(request, "another change is under way");
+            }
+            Call::Voter(id) if !is_voter(id) => self.change(request, ConfChangeType::AddNode, id),
+            Call::Learner(id) if !is_member(id) => self.change(request, ConfChangeType::AddLearnerNode, id),
+            Call::Demote(id) if is_voter(id) => self.change(request, ConfChangeType::AddLearnerNode, id),
+            Call::Remove(id) if is_member(id) => self.change(request, ConfChangeType::RemoveNode, id),
+            // Nothing needs to change. A deposed leader may know outdated members, but it can't commit this empty entry.
+            Call::Voter(_) | Call::Learner(_) | Call::Demote(_) | Call::Remove(_) => {
+                self.propose(request, Vec::new())
+            }
         }
-        "transfer" => return request.answer(409, "that node is no voter"),
-        "remove" | "demote" if members.voters == [id] => {
-            return request.answer(409, "the last voter must stay");
-        }
-        "remove" => (ConfChangeType::RemoveNode, !is_member),
-        "demote" => (ConfChangeType::AddLearnerNode, !is_voter),
-        _ if node.state.retired.contains(&id) => return request.answer(409, "that node has no new id yet"),
-        "add" => (ConfChangeType::AddNode, is_voter),
-        "add-learner" => (ConfChangeType::AddLearnerNode, is_member),
-        _ => return request.answer(404, "there is no such action"),
-    };
-    if node.raw.raft.has_pending_conf() || !members.voters_outgoing.is_empty() {
-        return request.answer(409, "another change is under way");
     }
-    if is_done {
-        // A deposed leader may know outdated members, but it can't commit this empty entry.
-        return node.propose(request, Vec::new());
-    }
-    let mut change = ConfChangeV2::default();
-    change.changes.push(ConfChangeSingle {
-        change_type,
-        node_id: id,
-        ..Default::default()
-    });
-    if joint {
-        change.transition = ConfChangeTransition::Implicit;
-    }
-    node.propose_change(request, change);
-}
 
-fn status(node: &Node<'_>) -> Value {
-    let (raft, members) = (&node.raw.raft, node.members.clone());
-    let numbers = |ids: &[u64]| ids.iter().copied().map(ids::number).collect::<BTreeSet<_>>();
-    json!({
-        "leader": (raft.leader_id != raft::INVALID_ID).then(|| ids::number(raft.leader_id)),
-        "term": raft.term,
-        "applied": node.state.applied,
-        "checksum": node.state.checksum,
-        "learners": numbers(&members.learners),
-        "members": numbers(&[members.voters, members.voters_outgoing, members.learners].concat()),
-        "snapshot": node.raw.store().snapshot_index(),
-        "installed": node.snapshots_installed,
-    })
+    pub fn refuse(&self, request: RequestId, reason: impl ToString) {
+        self.io.answer(request, Answer::fail(reason));
+    }
+
+    fn propose(&mut self, request: RequestId, command: Vec<u8>) {
+        let proposed = self.raw.propose(Vec::new(), command);
+        self.wait(request, proposed);
+    }
+
+    fn change(&mut self, request: RequestId, change_type: ConfChangeType, node_id: u64) {
+        let mut change = ConfChangeV2::default();
+        change.changes.push(ConfChangeSingle {
+            change_type,
+            node_id,
+            ..Default::default()
+        });
+        if self.settings.joint {
+            change.transition = ConfChangeTransition::Implicit;
+        }
+        let proposed = self.raw.propose_conf_change(Vec::new(), change);
+        self.wait(request, proposed);
+    }
+
+    fn wait(&mut self, request: RequestId, proposed: raft::Result<()>) {
+        if let Err(error) = proposed {
+            return self.refuse(request, error);
+        }
+        let raft = &self.raw.raft;
+        self.waiting
+            .insert((raft.raft_log.last_index(), raft.term), request);
+    }
+
+    /// Another leader may still commit the entries of these requests.
+    pub fn abandon_requests(&mut self) {
+        let waiting = std::mem::take(&mut self.waiting).into_values();
+        for request in waiting.chain(self.changing.take()) {
+            self.io.answer(request, Answer::Unknown);
+        }
+    }
 }

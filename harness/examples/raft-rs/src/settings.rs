@@ -1,98 +1,65 @@
-//! Reads what `cluster.toml` passes to a node.
+//! Reads the variables of `cluster.toml`, which says what they mean.
 
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
-use std::path::PathBuf;
-use std::str::FromStr;
-
+use partita_host::Io;
 use raft::{Config, ReadOnlyOption};
 
-use crate::Result;
-
+/// The variables that are no options of the library.
 pub struct Settings {
-    pub number: u64,
-    pub joins: bool,
-    pub address: SocketAddr,
-    pub peer_address: SocketAddr,
-    /// The other nodes, by their numbers.
-    pub peers: BTreeMap<u64, SocketAddr>,
-    pub data: PathBuf,
-    pub shared: PathBuf,
-    /// The library's options, without the node's id and state.
-    pub config: Config,
-    // `cluster.toml` says what these mean.
     pub reads_by_index: bool,
+    pub async_writes: bool,
     pub overlap: bool,
     pub joint: bool,
     pub snapshot_interval: u64,
     pub guards: bool,
     pub term_first: bool,
     pub store_commit: bool,
-    pub mangle: u64,
 }
 
 impl Settings {
-    pub fn from_environment() -> Result<Self> {
-        let mut peers = BTreeMap::new();
-        for peer in variable::<String>("PEERS")?.split_terminator(',') {
-            let (number, address) = peer.split_once('=').ok_or("a peer must be NUMBER=ADDRESS")?;
-            peers.insert(number.parse()?, address.parse()?);
+    pub fn new(io: &Io) -> Self {
+        Self {
+            reads_by_index: io.variable::<String>("reads") != "log",
+            async_writes: io.variable::<String>("writes") == "async",
+            overlap: io.is_on("overlap"),
+            joint: io.is_on("joint"),
+            snapshot_interval: io.variable("snapshot_interval"),
+            guards: io.is_on("guards"),
+            term_first: io.is_on("term_first"),
+            store_commit: io.is_on("store_commit"),
         }
-        Ok(Self {
-            number: variable("NUMBER")?,
-            joins: std::env::args().any(|argument| argument == "--join"),
-            address: variable("ADDRESS")?,
-            peer_address: variable("PEER_ADDRESS")?,
-            peers,
-            data: variable("DATA")?,
-            shared: variable("SHARED")?,
-            config: config()?,
-            reads_by_index: variable::<String>("READS")? != "log",
-            overlap: is_on("OVERLAP")?,
-            joint: is_on("JOINT")?,
-            snapshot_interval: variable("SNAPSHOT_INTERVAL")?,
-            guards: is_on("GUARDS")?,
-            term_first: is_on("TERM_FIRST")?,
-            store_commit: is_on("STORE_COMMIT")?,
-            mangle: variable("MANGLE")?,
-        })
     }
 }
 
-fn config() -> Result<Config> {
-    let has_leases = variable::<String>("READS")? == "lease";
-    let limit = |name| variable(name).map(|bytes| if bytes == 0 { raft::NO_LIMIT } else { bytes });
-    Ok(Config {
-        // Elections begin after 250 to 500 ms.
-        election_tick: 10,
-        heartbeat_tick: 2,
+/// The library's options, for a node whose state is applied up to this index.
+pub fn config(io: &Io, applied: u64) -> Config {
+    let has_leases = io.variable::<String>("reads") == "lease";
+    let limit = |name| match io.variable(name) {
+        0 => raft::NO_LIMIT,
+        bytes => bytes,
+    };
+    Config {
+        id: io.id(),
+        applied,
+        election_tick: io.election_ticks() as usize,
+        heartbeat_tick: io.heartbeat_ticks() as usize,
         read_only_option: if has_leases {
             ReadOnlyOption::LeaseBased
         } else {
             ReadOnlyOption::Safe
         },
-        pre_vote: is_on("PRE_VOTE")?,
-        check_quorum: is_on("CHECK_QUORUM")? || has_leases,
-        priority: if is_on("PRIORITY")? {
-            variable("NUMBER")?
+        pre_vote: io.is_on("pre_vote"),
+        check_quorum: io.is_on("check_quorum") || has_leases,
+        priority: if io.is_on("priority") {
+            io.number() as i64
         } else {
             0
         },
-        max_size_per_msg: variable("BATCH_BYTES")?,
-        batch_append: is_on("BATCH_APPEND")?,
-        skip_bcast_commit: is_on("SKIP_BCAST_COMMIT")?,
-        max_inflight_msgs: variable("IN_FLIGHT")?,
-        max_uncommitted_size: limit("UNCOMMITTED_BYTES")?,
-        max_committed_size_per_ready: limit("APPLY_BYTES")?,
+        max_size_per_msg: io.variable("batch_bytes"),
+        batch_append: io.is_on("batch_append"),
+        skip_bcast_commit: io.is_on("skip_bcast_commit"),
+        max_inflight_msgs: io.variable("in_flight"),
+        max_uncommitted_size: limit("uncommitted_bytes"),
+        max_committed_size_per_ready: limit("apply_bytes"),
         ..Config::default()
-    })
-}
-
-fn is_on(name: &str) -> Result<bool> {
-    variable(name).or_else(|_| variable::<u8>(name).map(|it| it != 0))
-}
-
-fn variable<T: FromStr>(name: &str) -> Result<T> {
-    let value = std::env::var(name).ok().and_then(|text| text.parse().ok());
-    value.ok_or_else(|| format!("the environment has no valid {name}").into())
+    }
 }

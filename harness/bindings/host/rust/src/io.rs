@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::fmt::Display;
+use std::panic::RefUnwindSafe;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -32,7 +33,7 @@ pub(crate) struct Settings {
 }
 
 /// The simulated or the real surroundings of a node.
-pub(crate) trait World: Send + Sync {
+pub(crate) trait World: Send + Sync + RefUnwindSafe {
     fn variable(&self, name: &str) -> Option<String>;
     fn records(&self, file: &str) -> Vec<Vec<u8>>;
     fn carry_out(&self, effect: Effect);

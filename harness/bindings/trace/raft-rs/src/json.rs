@@ -13,6 +13,10 @@ impl Fields {
         self.0.is_empty()
     }
 
+    pub(crate) fn as_str(&self) -> &str {
+        &self.0
+    }
+
     pub(crate) fn with(mut self, name: &str, value: impl Display) -> Self {
         write!(self.0, ",\"{name}\":{value}").expect("a string takes any text");
         self
@@ -58,12 +62,6 @@ impl Fields {
             ([], voters) => self.with("voters", sorted(voters)),
             (old, new) => self.with("voters", format_args!("[{},{}]", sorted(old), sorted(new))),
         }
-    }
-}
-
-impl Display for Fields {
-    fn fmt(&self, out: &mut fmt::Formatter) -> fmt::Result {
-        out.write_str(&self.0)
     }
 }
 

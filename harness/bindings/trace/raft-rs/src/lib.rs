@@ -22,12 +22,13 @@
 //!
 //! Without `PARTITA_TRACE` in the environment, they do nothing. With it, the process exits if a line can't be
 //! written, since a missing line could convict a correct node. A trace describes one Raft group.
+//! In a host for the simulator, begin with [`Trace::start_with`].
 
 #![warn(missing_docs)]
 
-mod file;
 mod json;
 mod mangler;
+mod output;
 mod recorder;
 
 use std::sync::{Arc, Mutex};
@@ -35,6 +36,7 @@ use std::sync::{Arc, Mutex};
 use raft::prelude::{ConfState, Entry, Message, RawNode, Ready, SnapshotMetadata, Storage};
 
 pub use mangler::Mangler;
+use output::Output;
 use recorder::Recorder;
 
 /// The trace of one node. Threads that store, send or apply can each have a clone.
@@ -50,11 +52,27 @@ impl Trace {
 
     /// The same for one of several Raft groups. Give it the name that the group has in the status.
     pub fn start_in_group<S: Storage>(group: &str, node: &RawNode<S>) -> Self {
-        Self(file::TraceFile::open(group, node.raft.id).map(|file| {
-            let recorder = Recorder::start(file, node)
-                .unwrap_or_else(|error| file::fail(format_args!("the storage can't be read: {error}")));
-            Arc::new(Mutex::new(recorder))
-        }))
+        let Some(file) = output::open_file() else {
+            return Self(None);
+        };
+        let name = std::env::var("PARTITA_NODE").ok();
+        Self::begin(Output::new(file, group, node.raft.id), name.as_deref(), node)
+    }
+
+    /// The same as `start`, but it reads no environment, and gives each line to `write`, without a line break. `name`
+    /// is Partita's name for the node. With the crate `partita-host`, those are `Io::trace_line` and `Io::name`.
+    pub fn start_with<S: Storage>(
+        name: &str,
+        write: impl FnMut(String) + Send + 'static,
+        node: &RawNode<S>,
+    ) -> Self {
+        Self::begin(Output::new(Box::new(write), "", node.raft.id), Some(name), node)
+    }
+
+    fn begin<S: Storage>(output: Output, name: Option<&str>, node: &RawNode<S>) -> Self {
+        let recorder = Recorder::start(output, name, node)
+            .unwrap_or_else(|error| output::fail(format_args!("the storage can't be read: {error}")));
+        Self(Some(Arc::new(Mutex::new(recorder))))
     }
 
     /// Reports the commit index, and notes what is to be stored. Call it before you take anything from `ready`.
@@ -119,7 +137,7 @@ impl Trace {
         match self.0.as_deref().map(Mutex::lock) {
             None => {}
             Some(Ok(mut recorder)) => event(&mut recorder),
-            Some(Err(_)) => file::fail("a thread panicked while it reported an event"),
+            Some(Err(_)) => output::fail("a thread panicked while it reported an event"),
         }
     }
 }

@@ -6,11 +6,11 @@ use std::ops::Range;
 use raft::prelude::{ConfState, Entry, Message, MessageType, RawNode, Ready, SnapshotMetadata, Storage};
 use raft::{GetEntriesContext, ReadOnlyOption};
 
-use crate::file::TraceFile;
 use crate::json::{self, Fields};
+use crate::output::Output;
 
 pub(crate) struct Recorder {
-    file: TraceFile,
+    output: Output,
     pending: VecDeque<PendingWrite>,
     /// The newest term and vote, which may still be pending.
     term_and_vote: (u64, u64),
@@ -30,7 +30,11 @@ struct PendingWrite {
 }
 
 impl Recorder {
-    pub(crate) fn start<S: Storage>(mut file: TraceFile, node: &RawNode<S>) -> raft::Result<Self> {
+    pub(crate) fn start<S: Storage>(
+        mut output: Output,
+        name: Option<&str>,
+        node: &RawNode<S>,
+    ) -> raft::Result<Self> {
         let store = node.store();
         let state = store.initial_state()?;
         let (term, vote) = (state.hard_state.term, state.hard_state.vote);
@@ -41,19 +45,18 @@ impl Recorder {
         } else {
             store.entries(log.start, log.end, None, GetEntriesContext::empty(false))?
         };
-        let name = std::env::var("PARTITA_NODE").ok();
         let mut fields = Fields::default()
             .with("version", 1)
-            .optional("node", name.as_deref().map(json::text))
+            .optional("node", name.map(json::text))
             .term_and_vote(term, vote);
         // `Storage::snapshot` may build a new snapshot, so it does not tell what the disk has.
         let applied = node.raft.raft_log.applied;
         if applied > 0 {
             fields = fields.pair("snapshot", applied, store.term(applied)?);
         }
-        file.write("start", fields.voters(&state.conf_state).entries(&entries));
+        output.write("start", fields.voters(&state.conf_state).entries(&entries));
         Ok(Self {
-            file,
+            output,
             pending: VecDeque::new(),
             term_and_vote: (term, vote),
             log,
@@ -102,13 +105,13 @@ impl Recorder {
             if let Some(index) = write.last_index {
                 self.log.end = index + 1;
             }
-            self.file.write("stored", fields);
+            self.output.write("stored", fields);
         }
     }
 
     pub(crate) fn compacted(&mut self, snapshot: &SnapshotMetadata, first_index: u64) {
         let fields = self.delete_before(first_index, Fields::default().snapshot(snapshot));
-        self.file.write("stored", fields);
+        self.output.write("stored", fields);
     }
 
     fn delete_before(&mut self, index: u64, fields: Fields) -> Fields {
@@ -129,7 +132,7 @@ impl Recorder {
             Ok(term) if term > 0 => Fields::default().pair("last", self.commit, term),
             _ => Fields::default().with("last", self.commit),
         };
-        self.file.write("commit", fields);
+        self.output.write("commit", fields);
     }
 
     pub(crate) fn send(&mut self, message: &Message) {
@@ -160,12 +163,12 @@ impl Recorder {
             MessageType::MsgHeartbeatResponse => ("follow", term()),
             _ => return,
         };
-        self.file.write(kind, fields);
+        self.output.write(kind, fields);
     }
 
     pub(crate) fn applied(&mut self, entry: &Entry, after: u64, state: Option<u64>) {
         let fields = Fields::default().with("entry", json::entry(entry));
-        self.file
+        self.output
             .write("apply", fields.with("after", after).optional("state", state));
     }
 
@@ -173,19 +176,20 @@ impl Recorder {
         let fields = Fields::default()
             .voters(members)
             .pair("last", entry.index, entry.term);
-        self.file.write("members", fields);
+        self.output.write("members", fields);
     }
 
     pub(crate) fn reading(&mut self) -> u64 {
         self.reads += 1;
-        self.file.write("read", Fields::default().with("id", self.reads));
+        self.output
+            .write("read", Fields::default().with("id", self.reads));
         self.reads
     }
 
     pub(crate) fn serving<S: Storage>(&mut self, node: &RawNode<S>, id: u64, index: u64) {
         let lease = (node.raft.read_only.option == ReadOnlyOption::LeaseBased).then_some(true);
         let fields = Fields::default().with("id", id).with("index", index);
-        self.file.write(
+        self.output.write(
             "serve",
             fields.with("term", node.raft.term).optional("lease", lease),
         );
@@ -193,6 +197,6 @@ impl Recorder {
 
     pub(crate) fn captured(&mut self, index: u64, state: Option<u64>) {
         let fields = Fields::default().with("index", index).optional("state", state);
-        self.file.write("capture", fields);
+        self.output.write("capture", fields);
     }
 }

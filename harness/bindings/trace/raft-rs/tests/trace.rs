@@ -100,6 +100,20 @@ fn the_trace_has_each_event_in_order() {
 }
 
 #[test]
+fn a_host_gets_the_lines_without_a_file() {
+    let node = Node::start(1, MemStorage::new_with_conf_state(([1], [])));
+    let (sink, lines) = std::sync::mpsc::channel();
+    Trace::start_with("n1", move |line| sink.send(line).unwrap(), &node.raw).reading();
+    assert_eq!(
+        Vec::from_iter(lines),
+        [
+            r#"{"n":1,"e":"start","version":1,"node":"n1","term":0,"vote":[0,""],"voters":[1],"entries":[]}"#,
+            r#"{"n":1,"e":"read","id":1}"#
+        ]
+    );
+}
+
+#[test]
 #[cfg(target_os = "linux")]
 fn a_trace_that_cannot_be_written_ends_the_process() {
     for path in [env!("CARGO_TARGET_TMPDIR"), "/dev/full"] {
