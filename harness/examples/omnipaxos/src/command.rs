@@ -26,15 +26,26 @@ impl Entry for Command {
 
 /// The values that some consecutive commands have appended.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct EncodedLists(Vec<u8>);
+pub struct EncodedLists {
+    /// How many commands those are.
+    slots: usize,
+    bytes: Vec<u8>,
+}
 
 impl EncodedLists {
-    pub fn of(lists: &Lists) -> Self {
-        Self(lists.encode())
+    pub fn of(lists: &Lists, slots: usize) -> Self {
+        Self {
+            slots,
+            bytes: lists.encode(),
+        }
+    }
+
+    pub fn slots(&self) -> usize {
+        self.slots
     }
 
     pub fn decode(&self) -> Lists {
-        Lists::restore(&self.0)
+        Lists::restore(&self.bytes)
     }
 }
 
@@ -44,13 +55,13 @@ impl Snapshot<Command> for EncodedLists {
         for command in commands {
             lists.apply(&command.bytes);
         }
-        Self::of(&lists)
+        Self::of(&lists, commands.len())
     }
 
     fn merge(&mut self, delta: Self) {
         // Decoding joins the values of a key that comes twice.
-        self.0.extend(delta.0);
-        *self = Self::of(&self.decode());
+        self.bytes.extend(delta.bytes);
+        *self = Self::of(&self.decode(), self.slots + delta.slots);
     }
 
     fn use_snapshots() -> bool {

@@ -7,6 +7,7 @@ mod packet;
 mod server;
 mod storage;
 mod trace;
+mod workarounds;
 
 fn main() {
     partita_host::main::<server::Server>();

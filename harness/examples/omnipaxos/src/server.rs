@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use omnipaxos::messages::Message;
-use omnipaxos::messages::sequence_paxos::PaxosMsg;
-use omnipaxos::storage::{Snapshot, SnapshotType};
+use omnipaxos::storage::Snapshot;
 use omnipaxos::util::LogEntry;
 use omnipaxos::{ClusterConfig, OmniPaxos, ServerConfig};
 use partita_host::{Answer, Call, Input, Io, Lists, Node, RequestId, Role, Status};
@@ -12,7 +11,7 @@ use partita_host::{Answer, Call, Input, Io, Lists, Node, RequestId, Role, Status
 use crate::command::{self, Command, EncodedLists};
 use crate::packet::Packet;
 use crate::storage::FileStorage;
-use crate::trace;
+use crate::{trace, workarounds};
 
 /// The variables that the server itself acts on. `cluster.toml` explains them.
 struct Options {
@@ -20,6 +19,7 @@ struct Options {
     shares_snapshots: bool,
     snapshot_interval: usize,
     merge_deltas: bool,
+    skip_stale_syncs: bool,
 }
 
 pub struct Server {
@@ -48,6 +48,7 @@ impl Node for Server {
                 shares_snapshots: snapshots == "shared",
                 snapshot_interval: io.variable("snapshot_interval"),
                 merge_deltas: io.is_on("merge_deltas"),
+                skip_stale_syncs: io.is_on("skip_stale_syncs"),
             },
             paxos: open(&io),
             io,
@@ -125,31 +126,16 @@ impl Server {
     fn receive(&mut self, packet: Packet) {
         match packet {
             Packet::TakeOver => self.paxos.try_become_leader(),
-            Packet::Library(mut message) => {
-                if self.options.merge_deltas {
-                    self.merge_delta(&mut message);
+            Packet::Library(Message::SequencePaxos(mut message)) => {
+                if self.options.skip_stale_syncs && workarounds::is_stale_sync(&message.msg, self.applied) {
+                    return;
                 }
-                self.paxos.handle_incoming(message);
+                if self.options.merge_deltas {
+                    workarounds::merge_delta(&mut message.msg, &self.lists, self.applied);
+                }
+                self.paxos.handle_incoming(Message::SequencePaxos(message));
             }
-        }
-    }
-
-    /// A delta begins where this node's decided log ends. OmniPaxos 0.2.4 adds it to another state than that.
-    fn merge_delta(&self, message: &mut Message<Command>) {
-        let Message::SequencePaxos(message) = message else {
-            return;
-        };
-        let sync = match &mut message.msg {
-            PaxosMsg::AcceptSync(accept) => Some(&mut accept.log_sync),
-            PaxosMsg::Promise(promise) => promise.log_sync.as_mut(),
-            _ => None,
-        };
-        if let Some(sync) = sync
-            && let Some(SnapshotType::Delta(delta)) = &sync.decided_snapshot
-        {
-            let mut complete = EncodedLists::of(&self.lists);
-            complete.merge(delta.clone());
-            sync.decided_snapshot = Some(SnapshotType::Complete(complete));
+            Packet::Library(message) => self.paxos.handle_incoming(message),
         }
     }
 

@@ -1,0 +1,35 @@
+//! Keeps the bugs of OmniPaxos 0.2.4 away, by looking at messages before the library gets them.
+
+use omnipaxos::messages::sequence_paxos::PaxosMsg;
+use omnipaxos::storage::{Snapshot, SnapshotType};
+use partita_host::Lists;
+
+use crate::command::{Command, EncodedLists};
+
+/// A delta begins where the receiver's decided log ends, but the library adds it to another state than that.
+pub fn merge_delta(message: &mut PaxosMsg<Command>, lists: &Lists, decided: usize) {
+    let sync = match message {
+        PaxosMsg::AcceptSync(accept) => Some(&mut accept.log_sync),
+        PaxosMsg::Promise(promise) => promise.log_sync.as_mut(),
+        _ => None,
+    };
+    if let Some(sync) = sync
+        && let Some(SnapshotType::Delta(delta)) = &sync.decided_snapshot
+    {
+        let mut complete = EncodedLists::of(lists, decided);
+        complete.merge(delta.clone());
+        sync.decided_snapshot = Some(SnapshotType::Complete(complete));
+    }
+}
+
+/// Whether it answers an earlier promise, which the follower made when it had decided less.
+pub fn is_stale_sync(message: &PaxosMsg<Command>, decided: usize) -> bool {
+    let PaxosMsg::AcceptSync(accept) = message else {
+        return false;
+    };
+    let sync = &accept.log_sync;
+    match &sync.decided_snapshot {
+        Some(SnapshotType::Delta(delta)) => sync.sync_idx < decided + delta.slots(),
+        _ => sync.sync_idx < decided,
+    }
+}
