@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 )
@@ -26,32 +25,60 @@ func (n *node) changeMembers(ctx context.Context, action string, id uint64) erro
 	if change != nil {
 		err = n.raft.ProposeConfChange(ctx, change)
 	}
-	for ; err == nil; err = ctx.Err() {
-		var done bool
-		n.locked(func() { done = n.hasChanged(action, id) && len(n.members.GetVotersOutgoing()) == 0 })
-		if done {
+	for err == nil {
+		n.mutex.Lock()
+		isDone, changed := n.hasChanged(action, id) && len(n.members.GetVotersOutgoing()) == 0, n.membersChanged
+		n.mutex.Unlock()
+		if isDone {
 			return nil
 		}
-		time.Sleep(tick)
+		_, err = awaited(ctx, changed)
 	}
 	return err
 }
 
-// changeFor can judge by the applied members, since the library ignores a change while another is not applied yet.
+func (n *node) announceMembers() {
+	close(n.membersChanged)
+	n.membersChanged = make(chan struct{})
+}
+
+// stopIfRemoved is called at each tick. Like etcd, a removed node works on for a while, so that the others can learn of the commit.
+func (n *node) stopIfRemoved() {
+	n.mutex.Lock()
+	defer n.mutex.Unlock()
+	if !slices.Contains(n.state.Retired, n.storage.id) || slices.Contains(n.allMembers(), n.storage.id) {
+		return
+	}
+	if n.ticksUntilExit--; n.ticksUntilExit == 0 {
+		n.logger.Infof("this node was removed, and exits")
+		n.stop()
+	}
+}
+
+// changeFor returns nil if nothing is left to change.
 func (n *node) changeFor(action string, id uint64) (*raftpb.ConfChangeV2, error) {
-	switch {
-	case n.hasChanged(action, id):
+	if n.hasChanged(action, id) {
 		return nil, nil
-	case slices.Contains(n.state.Retired, id):
-		return nil, fmt.Errorf("%w: the node has no new id yet", errRefused)
-	case slices.Equal(n.members.GetVoters(), []uint64{id}):
-		return nil, fmt.Errorf("%w: the last voter must stay", errRefused)
+	}
+	if err := n.objection(changeTypes[action], id); err != nil {
+		return nil, err
 	}
 	change := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: changeTypes[action].Enum(), NodeId: &id}}}
-	if *joint {
+	if n.joint {
 		change.Transition = raftpb.ConfChangeTransitionJointImplicit.Enum()
 	}
 	return change, nil
+}
+
+// objection depends only on the applied entries, so all nodes judge an entry alike.
+func (n *node) objection(kind raftpb.ConfChangeType, id uint64) error {
+	switch {
+	case slices.Contains(n.state.Retired, id):
+		return fmt.Errorf("%w: this id was removed", errRefused)
+	case kind != raftpb.ConfChangeAddNode && slices.Equal(n.members.GetVoters(), []uint64{id}):
+		return fmt.Errorf("%w: the last voter must stay", errRefused)
+	}
+	return nil
 }
 
 func (n *node) hasChanged(action string, id uint64) bool {
