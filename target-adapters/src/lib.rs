@@ -149,7 +149,9 @@ fn defined(definition: &Path) -> Result<&'static definition::DefinedTarget, Stri
 
 fn split_variant(definition: &Path) -> (&Path, Option<&str>) {
     let with_variant = definition.to_str().and_then(path_and_variant);
-    with_variant.map_or((definition, None), |(path, variant)| (Path::new(path), Some(variant)))
+    with_variant.map_or((definition, None), |(path, variant)| {
+        (Path::new(path), Some(variant))
+    })
 }
 
 /// Whether this is the path of a definition file, perhaps with a variant, and not the name of a target.

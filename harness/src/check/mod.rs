@@ -38,8 +38,8 @@ use crate::text::units;
 use crate::verdict;
 use crate::verdict::failure::{Failure, usage};
 
-const TIME: Duration = Duration::from_secs(60);
-const MEMORY_BYTES: u64 = 4 << 30;
+pub(crate) const TIME: Duration = Duration::from_secs(60);
+pub(crate) const MEMORY_BYTES: u64 = 4 << 30;
 
 /// The checker's algorithm and budgets.
 #[derive(clap::Args)]

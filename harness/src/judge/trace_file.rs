@@ -93,7 +93,9 @@ impl Trace {
     /// That of a simulated run.
     pub(crate) fn of_text(text: &str) -> anyhow::Result<Trace> {
         Trace::of_lines(RunFile::Trace.name().into(), |take| {
-            let _ = (1..).zip(text.split_inclusive('\n')).all(|it| take(it.0, it.1.as_bytes()));
+            let _ = (1..)
+                .zip(text.split_inclusive('\n'))
+                .all(|it| take(it.0, it.1.as_bytes()));
             Ok(())
         })
     }

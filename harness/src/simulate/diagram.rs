@@ -29,9 +29,7 @@ pub(crate) fn text(events: &[TraceEvent]) -> String {
 pub(crate) fn diagram(protocol: &str, recorded: &Recorded, message_kinds: &BTreeMap<u64, &str>) -> Diagram {
     let events = until_violation(&recorded.events);
     let mut builder = Builder::default();
-    events
-        .iter()
-        .for_each(|event| builder.take(event, message_kinds));
+    events.iter().for_each(|event| builder.take(event, message_kinds));
     let mut diagram = builder.diagram;
     diagram
         .arrows

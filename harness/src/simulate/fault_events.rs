@@ -53,7 +53,9 @@ fn details(fault: &Fault) -> String {
         }
         Fault::Clock { percent, .. } => format!("{percent} % of the right speed"),
         Fault::ClockJump { by_ms, .. } => format!("by {by_ms} ms"),
-        Fault::Loss(percent) | Fault::Duplicate(percent) | Fault::Reorder(percent) => format!("{percent} % of the messages"),
+        Fault::Loss(percent) | Fault::Duplicate(percent) | Fault::Reorder(percent) => {
+            format!("{percent} % of the messages")
+        }
         _ => String::new(),
     }
 }
@@ -89,8 +91,15 @@ fn effect(fault: &Fault) -> FaultEffect {
         Fault::Stop(_) => "stopped",
         Fault::AddLearner(_) => "added as a learner",
         Fault::Demote(_) => "made a learner",
-        Fault::Hold { .. } | Fault::Loss(_) | Fault::Duplicate(_) | Fault::Reorder(_) | Fault::Rest |
-        Fault::Partition { .. } | Fault::Storm | Fault::Clock { .. } | Fault::ClockJump { .. } => "",
+        Fault::Hold { .. }
+        | Fault::Loss(_)
+        | Fault::Duplicate(_)
+        | Fault::Reorder(_)
+        | Fault::Rest
+        | Fault::Partition { .. }
+        | Fault::Storm
+        | Fault::Clock { .. }
+        | Fault::ClockJump { .. } => "",
     };
     let (ahead_ns, drift_ppm) = match fault {
         Fault::ClockJump { by_ms, .. } => (Some(by_ms * 1_000_000), None),

@@ -94,7 +94,10 @@ impl RunDirectory {
         command: String,
     ) -> anyhow::Result<PathBuf> {
         let (path, recorded) = (std::path::absolute(&self.path)?, &run.recorded);
-        let (events, diagram) = (events(&run.operations, &run.faults), run.diagram(&scenario.protocol));
+        let (events, diagram) = (
+            events(&run.operations, &run.faults),
+            run.diagram(&scenario.protocol),
+        );
         write_records(&path, scenario, recorded, &events, &diagram)?;
         let history = History::from_events(events).context("the history of a simulated run")?;
         let (results, findings) = check(recorded, &history, workload)?;

@@ -210,7 +210,10 @@ impl Case {
         let Tries { hits, runs, .. } = self.all_tries();
         match self.repeated {
             _ if self.is_simulated && self.repeats() => {
-                format!("it repeats exactly, and came in {hits} of {}", counted(runs, "seed"))
+                format!(
+                    "it repeats exactly, and came in {hits} of {}",
+                    counted(runs, "seed")
+                )
             }
             _ if self.is_simulated => format!(
                 "the host did not repeat its run, which is kept as it went; it came in {hits} of {}",

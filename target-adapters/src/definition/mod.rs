@@ -66,9 +66,9 @@ use futures_util::future::OptionFuture;
 
 use self::administrator::DefinedAdministrator;
 use self::call_client::CallClient;
-pub use self::parse::host::Host;
 pub(crate) use self::load::{host, states_nodes, target, with_variables};
 use self::multiplexed_program_client::{SharedClient, SharedProgram};
+pub use self::parse::host::Host;
 use self::placeholders::NodeContext;
 use self::pointer_fit::PointerFit;
 use self::program_client::ReadBehavior;

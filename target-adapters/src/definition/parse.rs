@@ -69,7 +69,15 @@ fn tables<'a>(
     text: &'a str,
     variant: Option<&str>,
     chosen: &BTreeMap<String, String>,
-) -> Result<(Source<'a>, toml_schema::Definition, variants::Variants, Vec<Variable>), String> {
+) -> Result<
+    (
+        Source<'a>,
+        toml_schema::Definition,
+        variants::Variants,
+        Vec<Variable>,
+    ),
+    String,
+> {
     let variables = Variables::new();
     let source = Source {
         path,

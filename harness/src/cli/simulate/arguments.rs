@@ -169,7 +169,10 @@ impl Arguments {
     /// How many seeds to run; `None` if only the time ends the search.
     fn count(&self) -> Option<u64> {
         let is_timed = self.time_limit.is_some() && partita_targets::is_definition(&self.protocol);
-        self.seed.map(|_| 1).or(self.seeds).or((!is_timed).then_some(SEEDS))
+        self.seed
+            .map(|_| 1)
+            .or(self.seeds)
+            .or((!is_timed).then_some(SEEDS))
     }
 
     /// The seeds, and when to stop.
@@ -190,7 +193,10 @@ impl Arguments {
     /// Says now and then how many seeds have run, and how many have failed.
     pub(super) fn progress(&self) -> impl FnMut(&Tally) {
         let every = Duration::from_secs(if std::io::stderr().is_terminal() { 1 } else { 10 });
-        let (mut printed, count) = (Instant::now(), String::from_iter(self.count().map(|it| format!(" of {it}"))));
+        let (mut printed, count) = (
+            Instant::now(),
+            String::from_iter(self.count().map(|it| format!(" of {it}"))),
+        );
         move |tally| {
             if !self.quiet && printed.elapsed() >= every {
                 printed = Instant::now();
@@ -206,12 +212,20 @@ impl Arguments {
     /// A line with the options that continue a search, if that has ended early and without a violation.
     pub(super) fn way_to_go_on(&self, tally: &Tally) -> String {
         let (seeds, failed) = (tally.finished, tally.violated);
-        if self.scenario.is_some() || failed > 0 || self.count().is_some_and(|it| seeds >= it) || self.seed.is_some() {
+        if self.scenario.is_some()
+            || failed > 0
+            || self.count().is_some_and(|it| seeds >= it)
+            || self.seed.is_some()
+        {
             return String::new();
         }
         // Seeds begin in order, and each that began has ended.
         let rest = self.count().map(|it| format!(" --seeds {}", it - seeds));
-        format!("to go on: --first {}{}\n", self.first + seeds, rest.unwrap_or_default())
+        format!(
+            "to go on: --first {}{}\n",
+            self.first + seeds,
+            rest.unwrap_or_default()
+        )
     }
 
     /// Whether an output needs the trace of a run.

@@ -42,7 +42,8 @@ pub(in crate::cli) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let (hosted, scenario) = read(arguments).map_err(Failure::Usage)?;
     let named = arguments.report.as_ref().and_then(Option::as_deref);
     let create = |path| RunDirectory::create(path, &arguments.runs_dir, &hosted.host.name);
-    let asked_for = (arguments.report.is_some() || arguments.seed.is_some() || scenario.is_some()).then(|| create(named));
+    let asked_for =
+        (arguments.report.is_some() || arguments.seed.is_some() || scenario.is_some()).then(|| create(named));
     let asked_for = asked_for.transpose().map_err(Failure::Usage)?;
     let ending = OnInterrupt {
         early: "no further seed is begun",
@@ -53,8 +54,14 @@ pub(in crate::cli) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let search = HostSearch {
         hosted: &hosted,
         driver: arguments.driver(&is_interrupted),
-        seeds: if scenario.is_some() { 0..0 } else { arguments.all_seeds() },
-        shrink_time: arguments.shrink_time.unwrap_or(scenario.as_ref().map_or(SHRINK_TIME, |_| Duration::ZERO)),
+        seeds: if scenario.is_some() {
+            0..0
+        } else {
+            arguments.all_seeds()
+        },
+        shrink_time: arguments
+            .shrink_time
+            .unwrap_or(scenario.as_ref().map_or(SHRINK_TIME, |_| Duration::ZERO)),
         all_shrink_time: Duration::MAX,
         scenarios: Vec::from_iter(scenario),
         runs: &arguments.runs_dir,
@@ -66,7 +73,9 @@ pub(in crate::cli) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     }
     let mut directories = search.keep_examples(&mut totals);
     let mut kept = None;
-    if let Some(directory) = asked_for.filter(|_| totals.error.is_none() && (directories.is_empty() || named.is_some())) {
+    if let Some(directory) =
+        asked_for.filter(|_| totals.error.is_none() && (directories.is_empty() || named.is_some()))
+    {
         keep_first(&search, &totals, &directory)?;
         kept = Some(directory.path.clone());
         directories.insert(0, directory);
@@ -97,12 +106,20 @@ pub(in crate::cli) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
 
 /// Repeats the stored run of a host; `None` if this is no such run.
 pub(in crate::cli) fn repeat(run: &Path, options: &[String]) -> Option<Result<Verdict, Failure>> {
-    let file = Some(RunFile::Scenario.of(run)).filter(|it| it.is_file()).unwrap_or(run.into());
+    let file = Some(RunFile::Scenario.of(run))
+        .filter(|it| it.is_file())
+        .unwrap_or(run.into());
     let scenario = scenario_file::read(&file).ok()?;
     if let Err(error) = Hosted::of_scenario(&scenario)? {
         return Some(Err(Failure::Usage(error)));
     }
-    let words = ["simulate", &scenario.host?.definition, "--scenario", file.to_str()?].map(str::to_owned);
+    let words = [
+        "simulate",
+        &scenario.host?.definition,
+        "--scenario",
+        file.to_str()?,
+    ]
+    .map(str::to_owned);
     let arguments = Arguments::parse(&[&words, options].concat()).map_err(Failure::Usage);
     Some(arguments.and_then(|it| main(&it)))
 }
@@ -128,10 +145,19 @@ fn read(arguments: &Arguments) -> anyhow::Result<(Hosted, Option<Scenario>)> {
         bail!("{option} is not for a definition, whose seeds draw their own runs (docs/cluster/simulate.md)");
     }
     let hosted = Hosted::required(&arguments.protocol, arguments.nodes, &arguments.variables)?;
-    let Some(scenario) = arguments.scenario.as_deref().map(scenario_file::read).transpose()? else {
+    let Some(scenario) = arguments
+        .scenario
+        .as_deref()
+        .map(scenario_file::read)
+        .transpose()?
+    else {
         return Ok((hosted, None));
     };
-    ensure!(scenario.host.is_some(), "that scenario is for {}, and not for a host", printable(&scenario.protocol));
+    ensure!(
+        scenario.host.is_some(),
+        "that scenario is for {}, and not for a host",
+        printable(&scenario.protocol)
+    );
     let scenario = hosted.adopt(scenario);
     Ok((hosted, Some(scenario)))
 }
@@ -139,7 +165,9 @@ fn read(arguments: &Arguments) -> anyhow::Result<(Hosted, Option<Scenario>)> {
 /// Stores the first finding's scenario, or else the first run.
 fn keep_first(search: &HostSearch<'_>, totals: &Totals, directory: &RunDirectory) -> anyhow::Result<()> {
     let (hosted, failed) = (search.hosted, totals.cases.iter().find(|it| it.has_run()));
-    let saved = failed.map(|it| serde_json::from_str::<Scenario>(&it.saved_plan)).transpose()?;
+    let saved = failed
+        .map(|it| serde_json::from_str::<Scenario>(&it.saved_plan))
+        .transpose()?;
     let judged = match saved.as_ref().or(search.scenarios.first()) {
         Some(scenario) => Runner::new(hosted).replay(scenario, true)?,
         None => Runner::new(hosted).seed(search.seeds.start, true)?,
@@ -156,12 +184,20 @@ fn processor_seconds() -> f64 {
 impl Outcome<'_> {
     fn judged(&self) -> (Verdict, String) {
         let (summary, seeds) = (self.totals.summary(), counted(self.totals.tally.finished, "seed"));
-        let names = Vec::from_iter(self.findings.groups().filter(|it| it.1.fails()).map(|it| it.1.name()));
+        let names = Vec::from_iter(
+            self.findings
+                .groups()
+                .filter(|it| it.1.fails())
+                .map(|it| it.1.name()),
+        );
         match summary.judged() {
             (Verdict::Invalid, _) => {
                 let findings = counted(names.len() as u64, "finding");
                 let names = printable(&names.join("; ")).into_owned();
-                (Verdict::Invalid, format!("{findings} in {seeds}: {names}{}", summary.breakdown()))
+                (
+                    Verdict::Invalid,
+                    format!("{findings} in {seeds}: {names}{}", summary.breakdown()),
+                )
             }
             judged => judged,
         }
@@ -183,7 +219,11 @@ impl Outcome<'_> {
         text.extend(totals.gaps().iter().map(|it| format!("  not tested: {it}\n")));
         text.extend(totals.repeat_warning().map(|it| format!("  {it}\n")));
         text += &arguments.way_to_go_on(&totals.tally);
-        text.extend(self.kept.iter().map(|it| format!("report: {}\n", RunFile::Report.of(it).display())));
+        text.extend(
+            self.kept
+                .iter()
+                .map(|it| format!("report: {}\n", RunFile::Report.of(it).display())),
+        );
         text
     }
 

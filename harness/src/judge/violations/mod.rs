@@ -82,22 +82,24 @@ pub(crate) fn in_order(evidence: &Evidence, summary: &Summary, object: &str) -> 
 
 /// The first violation of each signature that is a finding, with the first of each that has followed it.
 pub(crate) fn findings(all: &[Violation]) -> Vec<(&Violation, Vec<&Violation>)> {
-        let (mut seen, mut findings) = (BTreeSet::new(), BTreeMap::new());
-        let firsts = Vec::from_iter(
-            all.iter().enumerate().filter(|it| seen.insert(&it.1.signature) && !it.1.is_expected),
-        );
-        findings.extend(
-            firsts
-                .iter()
-                .filter(|it| it.1.is_finding())
-                .map(|&(at, it)| (at, (it, Vec::new()))),
-        );
-        for (_, it) in firsts {
-            if let Some((_, followed)) = it.follows.and_then(|at| findings.get_mut(&at)) {
-                followed.push(it);
-            }
+    let (mut seen, mut findings) = (BTreeSet::new(), BTreeMap::new());
+    let firsts = Vec::from_iter(
+        all.iter()
+            .enumerate()
+            .filter(|it| seen.insert(&it.1.signature) && !it.1.is_expected),
+    );
+    findings.extend(
+        firsts
+            .iter()
+            .filter(|it| it.1.is_finding())
+            .map(|&(at, it)| (at, (it, Vec::new()))),
+    );
+    for (_, it) in firsts {
+        if let Some((_, followed)) = it.follows.and_then(|at| findings.get_mut(&at)) {
+            followed.push(it);
         }
-        findings.into_values().collect()
+    }
+    findings.into_values().collect()
 }
 
 /// The same as [`in_order`] for `verdict.json`.

@@ -26,15 +26,20 @@ const SOME_NODE: &str = "a node";
 pub(super) fn operations(run: &HostRun) -> Vec<OpEvent> {
     let (mut events, mut free_from) = (Vec::new(), Vec::<u64>::new());
     for call in &run.calls {
-        let process = free_from.iter().position(|&it| it <= call.began_us).unwrap_or_else(|| {
-            free_from.push(0);
-            free_from.len() - 1
-        });
+        let process = free_from
+            .iter()
+            .position(|&it| it <= call.began_us)
+            .unwrap_or_else(|| {
+                free_from.push(0);
+                free_from.len() - 1
+            });
         free_from[process] = match call.ended {
             Some((at_us, CallOutcome::Ok(_) | CallOutcome::Fail(_))) => at_us,
             _ => u64::MAX,
         };
-        let (f, value) = call.value.map_or(("read", Value::Null), |it| ("append", Value::Int(it)));
+        let (f, value) = call
+            .value
+            .map_or(("read", Value::Null), |it| ("append", Value::Int(it)));
         let invoked = OpEvent {
             time: call.began_us * 1_000,
             key: Some(Value::Str(call.key.clone())),
@@ -76,7 +81,10 @@ pub(super) fn crash(run: &HostRun, status: ExitStatus, errors: &str) -> Crash {
         Some((last_words, trace)) => (last_words, Some(trace)),
         None => {
             let last = errors.lines().rfind(|it| !it.trim().is_empty());
-            (last.unwrap_or_default().to_owned(), stack_trace::before_farewell(errors))
+            (
+                last.unwrap_or_default().to_owned(),
+                stack_trace::before_farewell(errors),
+            )
         }
     };
     let exit = UnexpectedExit {
@@ -96,7 +104,11 @@ pub(super) fn crash(run: &HostRun, status: ExitStatus, errors: &str) -> Crash {
 /// The founders, and the nodes that were started to be added.
 fn nodes(scenario: &Scenario, run: &HostRun) -> Vec<String> {
     let founders = (1..=scenario.options.nodes).map(|number| format!("n{number}"));
-    let named = run.faults.iter().flat_map(|it| it.fault.nodes()).map(ToString::to_string);
+    let named = run
+        .faults
+        .iter()
+        .flat_map(|it| it.fault.nodes())
+        .map(ToString::to_string);
     Vec::from_iter(BTreeSet::from_iter(founders.chain(named)))
 }
 
@@ -110,13 +122,23 @@ pub(super) fn of_run(
     let healed_us = report.virtual_us.min(scenario.options.faulty_ms * 1_000);
     let is_ok = |it: &&Call| matches!(it.ended, Some((_, CallOutcome::Ok(_))));
     let of_load = || run.calls.iter().filter(|it| it.began_us < healed_us);
-    let served = run.calls.iter().filter(|it| it.began_us >= healed_us).filter(is_ok);
-    let values = hosted.unusual(scenario).map(|(name, value)| format!("{name}={value}"));
+    let served = run
+        .calls
+        .iter()
+        .filter(|it| it.began_us >= healed_us)
+        .filter(is_ok);
+    let values = hosted
+        .unusual(scenario)
+        .map(|(name, value)| format!("{name}={value}"));
     let mut facts = BTreeMap::from([
         (partita_stored_run::TIME_ZERO.to_owned(), TIME_ZERO.to_owned()),
         ("time".to_owned(), "virtual".to_owned()),
     ]);
-    facts.extend(values.reduce(|all, it| format!("{all}, {it}")).map(|it| ("variables".into(), it)));
+    facts.extend(
+        values
+            .reduce(|all, it| format!("{all}, {it}"))
+            .map(|it| ("variables".into(), it)),
+    );
     let mut evidence = Evidence {
         run: Identity {
             seed: scenario.seed,
@@ -136,6 +158,7 @@ pub(super) fn of_run(
                 ..Checking::default()
             },
             recovery_limit: hosted.recovery_limit(),
+            concurrency: u32::try_from(scenario.options.clients).unwrap_or(u32::MAX),
             is_simulated: true,
             ..Expected::default()
         },

@@ -51,15 +51,25 @@ impl Hosted {
     ///
     /// # Errors
     /// When the definition or its suppressions can't be read, or what is given does not fit it.
-    pub(crate) fn read(named: &str, nodes: Option<usize>, given: &[String]) -> anyhow::Result<Option<Hosted>> {
+    pub(crate) fn read(
+        named: &str,
+        nodes: Option<usize>,
+        given: &[String],
+    ) -> anyhow::Result<Option<Hosted>> {
         let Some(host) = partita_targets::host(Path::new(named)).map_err(anyhow::Error::msg)? else {
             return Ok(None);
         };
         let mut values = BTreeMap::new();
         for text in given {
             ensure!(text.contains('='), "--variable {text}: write it as NAME=VALUE");
-            let ((name, value), names) = (variables::split(text), || host.variables.iter().map(|it| &*it.name));
-            ensure!(names().any(|it| it == name), "{}", unknown("variable", name, names()));
+            let ((name, value), names) = (variables::split(text), || {
+                host.variables.iter().map(|it| &*it.name)
+            });
+            ensure!(
+                names().any(|it| it == name),
+                "{}",
+                unknown("variable", name, names())
+            );
             values.insert(name.to_owned(), value.to_owned());
         }
         let (least, most) = (host.least_nodes.unwrap_or(LEAST_NODES), Options::HOST_VOTERS_MAX);
@@ -71,7 +81,10 @@ impl Hosted {
         );
         let (definition, suppressions_file) = (std::path::absolute(named)?, known::file(named));
         Ok(Some(Hosted {
-            definition: definition.to_str().context("the path of the definition is not UTF-8")?.into(),
+            definition: definition
+                .to_str()
+                .context("the path of the definition is not UTF-8")?
+                .into(),
             suppressions: known::read(&suppressions_file)?,
             suppressions_file,
             host,
@@ -98,7 +111,9 @@ impl Hosted {
         let mut random = partita_generator::random(seed, "variables");
         let share = UNUSUAL_SHARES[random.random_range(0..UNUSUAL_SHARES.len())];
         let drawn = self.host.variables.iter().filter_map(|it| {
-            let other = it.values[1..].choose(&mut random).filter(|_| random.random_bool(share));
+            let other = it.values[1..]
+                .choose(&mut random)
+                .filter(|_| random.random_bool(share));
             Some((it.name.clone(), other?.clone()))
         });
         let options = Options::for_host(seed, self.voters.clone());

@@ -19,8 +19,9 @@ use crate::text::console::shortened;
 
 /// The version of the interface, and the commands that a host may leave out.
 const VERSION: &str = "1";
-pub(crate) const OPTIONAL_COMMANDS: [&str; 8] =
-    ["tick", "stop", "voter", "learner", "demote", "remove", "transfer", "snapshot"];
+pub(crate) const OPTIONAL_COMMANDS: [&str; 8] = [
+    "tick", "stop", "voter", "learner", "demote", "remove", "transfer", "snapshot",
+];
 /// How long a batch may take. The first line may wait for a compiler.
 const BATCH_SECONDS: u64 = 10;
 const START_SECONDS: u64 = 300;
@@ -71,7 +72,11 @@ impl Watchdog {
         let watch = move || {
             // Counting its own seconds, it does not blame the host for a time in which the machine slept.
             while stopped.recv_timeout(Duration::from_secs(1)) == Err(mpsc::RecvTimeoutError::Timeout) {
-                if shared.seconds_left.fetch_update(Relaxed, Relaxed, |it| it.checked_sub(1)) == Ok(1) {
+                if shared
+                    .seconds_left
+                    .fetch_update(Relaxed, Relaxed, |it| it.checked_sub(1))
+                    == Ok(1)
+                {
                     shared.has_killed.store(true, Relaxed);
                     let _ = killpg(group, Signal::SIGKILL);
                 }
@@ -85,7 +90,9 @@ impl Watchdog {
     }
 
     fn allow(&self, seconds: Option<u64>) {
-        self.watched.seconds_left.store(seconds.map_or(0, |it| it + 1), Relaxed);
+        self.watched
+            .seconds_left
+            .store(seconds.map_or(0, |it| it + 1), Relaxed);
     }
 
     fn end(&mut self) {
@@ -107,7 +114,11 @@ impl Process {
         command
             .args(arguments)
             .current_dir(&host.folder)
-            .envs([("PARTITA_HOST", "1"), ("RUST_BACKTRACE", "1"), ("RUST_LIB_BACKTRACE", "0")])
+            .envs([
+                ("PARTITA_HOST", "1"),
+                ("RUST_BACKTRACE", "1"),
+                ("RUST_LIB_BACKTRACE", "0"),
+            ])
             .env_remove("PARTITA_TRACE")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -118,7 +129,11 @@ impl Process {
             let folder = host.folder.display();
             anyhow!("the host `{program}` can't be started in `{folder}`: {error}; build it, or correct [host] command")
         })?;
-        let (input, output) = child.stdin.take().zip(child.stdout.take()).context("the host has no pipes")?;
+        let (input, output) = child
+            .stdin
+            .take()
+            .zip(child.stdout.take())
+            .context("the host has no pipes")?;
         let mut process = Process {
             watchdog: Watchdog::start(Pid::from_raw(child.id().cast_signed())),
             child,
@@ -144,10 +159,16 @@ impl Process {
                     true => format!("began with `{}`", printable(line.trim_end())),
                     false => format!("wrote nothing{}", last_words(&process.errors())),
                 };
-                bail!("the host `{program}` must begin with the line `host {VERSION}` (docs/reference/hosts.md), but {did}");
+                bail!(
+                    "the host `{program}` must begin with the line `host {VERSION}` (docs/reference/hosts.md), but {did}"
+                );
             }
         }
-        if let Some(other) = process.commands.iter().find(|it| !OPTIONAL_COMMANDS.contains(&it.as_str())) {
+        if let Some(other) = process
+            .commands
+            .iter()
+            .find(|it| !OPTIONAL_COMMANDS.contains(&it.as_str()))
+        {
             bail!(
                 "the host `{program}` lists the command `{}`; the optional commands are: {}",
                 printable(other),
@@ -164,7 +185,9 @@ impl Process {
 
     fn errors(&mut self) -> String {
         let length = self.errors.metadata().map_or(0, |it| it.len());
-        let _ = self.errors.seek(SeekFrom::Start(length.saturating_sub(ERRORS_BYTES_MAX)));
+        let _ = self
+            .errors
+            .seek(SeekFrom::Start(length.saturating_sub(ERRORS_BYTES_MAX)));
         let mut bytes = Vec::new();
         let _ = (&self.errors).take(ERRORS_BYTES_MAX).read_to_end(&mut bytes);
         String::from_utf8_lossy(&bytes).into()
@@ -202,7 +225,9 @@ impl Process {
 fn last_words(errors: &str) -> String {
     let last = errors.lines().rfind(|it| !it.trim().is_empty());
     let last = last.map(|it| shortened(&printable(it), QUOTE_MAX));
-    last.map_or(String::new(), |it| format!("; its standard error ends with `{it}`"))
+    last.map_or(String::new(), |it| {
+        format!("; its standard error ends with `{it}`")
+    })
 }
 
 impl Pipe for Process {

@@ -120,27 +120,41 @@ impl HostSearch<'_> {
 
     /// Repeats, shrinks and stores the example of each case that fails. Returns the directories.
     pub(crate) fn keep_examples(&self, totals: &mut Totals) -> Vec<RunDirectory> {
-        let (began, examples) = (Instant::now(), Vec::from_iter(std::mem::take(&mut totals.examples)));
+        let (began, examples) = (
+            Instant::now(),
+            Vec::from_iter(std::mem::take(&mut totals.examples)),
+        );
         let keep = |(at, (judged, case)): (usize, (Arc<Judged>, Case))| {
-            let until = self.all_shrink_time.min(began.elapsed().saturating_add(self.shrink_time));
+            let until = self
+                .all_shrink_time
+                .min(began.elapsed().saturating_add(self.shrink_time));
             let is_over = || began.elapsed() >= until || (self.driver.is_interrupted)();
             (at, judged.scenario.seed, self.keep(judged, case, &is_over))
         };
         let mut directories = Vec::new();
-        for (at, seed, kept) in jobs::map(self.driver.jobs, examples, keep) {
+        for (at, seed, kept) in jobs::map(self.driver.jobs, examples.into_iter(), keep) {
             match kept {
                 Ok((example, directory)) => {
                     totals.unrepeated = totals.unrepeated.or((!example.repeats()).then_some(seed));
                     adopt(&mut totals.cases[at], example);
                     directories.push(directory);
                 }
-                Err(error) => drop(totals.error.get_or_insert(format!("a run could not be kept: {error:#}"))),
+                Err(error) => drop(
+                    totals
+                        .error
+                        .get_or_insert(format!("a run could not be kept: {error:#}")),
+                ),
             }
         }
         directories
     }
 
-    fn keep(&self, first: Arc<Judged>, case: Case, is_over: &dyn Fn() -> bool) -> anyhow::Result<(Case, RunDirectory)> {
+    fn keep(
+        &self,
+        first: Arc<Judged>,
+        case: Case,
+        is_over: &dyn Fn() -> bool,
+    ) -> anyhow::Result<(Case, RunDirectory)> {
         let mut runner = Runner::new(self.hosted);
         let with_case = |judged: Judged| {
             let mut cases = judged.cases(self.hosted).into_iter();
@@ -148,9 +162,17 @@ impl HostSearch<'_> {
         };
         // A host that has hung is not asked to do so again.
         let is_whole = first.error.is_none();
-        let again = is_whole.then(|| runner.replay(&first.scenario, true).ok()).flatten();
+        let again = is_whole
+            .then(|| runner.replay(&first.scenario, true).ok())
+            .flatten();
         let (mut example, judged) = match again.filter(|it| it.is_like(&first)).and_then(with_case) {
-            None if is_whole => (Case { shrank: Shrank::NotRepeated, ..case.clone() }, first),
+            None if is_whole => (
+                Case {
+                    shrank: Shrank::NotRepeated,
+                    ..case.clone()
+                },
+                first,
+            ),
             None => (case.clone(), first),
             Some(whole) if is_over() => whole,
             Some(whole) => {
@@ -158,7 +180,14 @@ impl HostSearch<'_> {
                 let small = runner.replay(&small, true).ok().and_then(with_case);
                 small.map_or(whole, |(case, judged)| {
                     let (steps, was_shrunk) = (shrink::steps(&judged.scenario), true);
-                    (Case { steps, was_shrunk, ..case }, judged)
+                    (
+                        Case {
+                            steps,
+                            was_shrunk,
+                            ..case
+                        },
+                        judged,
+                    )
                 })
             }
         };
@@ -189,7 +218,11 @@ impl Totals {
     fn add(&mut self, judged: Judged, cases: Vec<Case>) -> Ending {
         let (report, summary) = (&judged.run.recorded.report, &judged.summary);
         self.elections += report.counts.leaderships.saturating_sub(1);
-        let succeeded = judged.run.calls.iter().filter(|it| matches!(it.ended, Some((_, CallOutcome::Ok(_)))));
+        let succeeded = judged
+            .run
+            .calls
+            .iter()
+            .filter(|it| matches!(it.ended, Some((_, CallOutcome::Ok(_)))));
         self.operations += succeeded.count() as u64;
         self.virtual_us += report.virtual_us;
         for record in judged.run.faults.iter().filter(|it| it.phase == Phase::Injected) {
@@ -215,7 +248,12 @@ impl Totals {
         let judged = Arc::new(judged);
         for case in cases {
             let at = case.clone().add_to(&mut self.cases);
-            if case.fails() && self.examples.get(&at).is_none_or(|old| size(&case) < size(&old.1)) {
+            if case.fails()
+                && self
+                    .examples
+                    .get(&at)
+                    .is_none_or(|old| size(&case) < size(&old.1))
+            {
                 self.examples.insert(at, (Arc::clone(&judged), case));
             }
         }
@@ -230,9 +268,13 @@ impl Totals {
             true => Some("the invariants of consensus, since the host writes no trace".to_owned()),
             false => unchecked.map(|it| format!("{it}, whose events the trace lacks")),
         };
-        let lacking = OPTIONAL_COMMANDS.into_iter().filter(|it| !self.commands.iter().any(|own| own == it));
-        let commands = listed(lacking.collect()).map(|it| format!("the commands {it}, which the host does not list"));
-        let failover = (self.elections == 0).then(|| "failovers, since no status showed a second leader".into());
+        let lacking = OPTIONAL_COMMANDS
+            .into_iter()
+            .filter(|it| !self.commands.iter().any(|own| own == it));
+        let commands =
+            listed(lacking.collect()).map(|it| format!("the commands {it}, which the host does not list"));
+        let failover =
+            (self.elections == 0).then(|| "failovers, since no status showed a second leader".into());
         invariants.into_iter().chain(commands).chain(failover).collect()
     }
 
@@ -248,12 +290,19 @@ impl Totals {
         Summary {
             tally: self.tally,
             noun: "seed",
-            aside: Some(format!("{}, {}", counted(self.elections, "election"), counted(self.operations, "operation"))),
+            aside: Some(format!(
+                "{}, {}",
+                counted(self.elections, "election"),
+                counted(self.operations, "operation")
+            )),
             first: self.unjudged.clone().filter(|_| self.tally.violated == 0),
-            too_little: (self.too_little.as_ref()).map(|it| format!("{count} of {seeds} did too little for a pass, first {it}")),
+            too_little: (self.too_little.as_ref())
+                .map(|it| format!("{count} of {seeds} did too little for a pass, first {it}")),
             lack: match self.is_interrupted {
                 true => Some("then the search was interrupted"),
-                false => (self.tally.finished > 0 && self.operations == 0).then_some("no operation succeeded"),
+                false => {
+                    (self.tally.finished > 0 && self.operations == 0).then_some("no operation succeeded")
+                }
             },
             error: self.error.clone(),
         }

@@ -48,12 +48,18 @@ pub(crate) struct Judged {
 
 impl<'a> Runner<'a> {
     pub(crate) fn new(hosted: &'a Hosted) -> Runner<'a> {
-        Runner { hosted, process: None }
+        Runner {
+            hosted,
+            process: None,
+        }
     }
 
     /// The optional commands of the host.
     pub(crate) fn commands(&mut self) -> anyhow::Result<Vec<String>> {
-        let process = self.process.take().map_or_else(|| Process::start(&self.hosted.host), Ok)?;
+        let process = self
+            .process
+            .take()
+            .map_or_else(|| Process::start(&self.hosted.host), Ok)?;
         Ok(self.process.insert(process).commands.clone())
     }
 
@@ -67,7 +73,13 @@ impl<'a> Runner<'a> {
     }
 
     pub(crate) fn replay(&mut self, scenario: &Scenario, traced: bool) -> anyhow::Result<Judged> {
-        self.run(scenario, Overrides { traced, ..scenario.overrides() })
+        self.run(
+            scenario,
+            Overrides {
+                traced,
+                ..scenario.overrides()
+            },
+        )
     }
 
     /// # Errors
@@ -82,15 +94,30 @@ impl<'a> Runner<'a> {
             recovery_limit_ms: u64::try_from(hosted.recovery_limit().as_millis())?,
         };
         process.clear_errors();
-        let run = simulate_host(&mut process, settings, scenario.seed, &scenario.options, overrides);
+        let run = simulate_host(
+            &mut process,
+            settings,
+            scenario.seed,
+            &scenario.options,
+            overrides,
+        );
         let (mut crash, mut error) = (None, None);
-        match run.recorded.report.violation.as_ref().map(|it| (it.property, &it.what)) {
+        match run
+            .recorded
+            .report
+            .violation
+            .as_ref()
+            .map(|it| (it.property, &it.what))
+        {
             Some((partita_simulator::Violation::PIPE, _)) => match process.end() {
                 End::Crashed(status, errors) => crash = Some(evidence::crash(&run, status, &errors)),
                 End::Broken(why) => error = Some(why),
             },
             Some((partita_simulator::Violation::NONSENSE, what)) => {
-                error = Some(anyhow!("the host wrote {} (docs/reference/hosts.md)", printable(what)));
+                error = Some(anyhow!(
+                    "the host wrote {} (docs/reference/hosts.md)",
+                    printable(what)
+                ));
             }
             _ => self.process = Some(process),
         }
@@ -101,15 +128,27 @@ impl<'a> Runner<'a> {
         let (evidence, record) = evidence::of_run(hosted, &scenario, &run, crash);
         let operations = evidence::operations(&run);
         let history = History::from_events(run_directory::events(&operations, &run.faults))?;
-        let trace = (!run.trace.is_empty()).then(|| Trace::of_text(&run.trace)).transpose()?;
+        let trace = (!run.trace.is_empty())
+            .then(|| Trace::of_text(&run.trace))
+            .transpose()?;
         let report = trace.as_ref().map(|it| &it.report);
         if let Some((line, why)) = report.and_then(|it| it.malformed.as_ref()) {
-            let line = run.trace.lines().nth(usize::try_from(*line)? - 1).unwrap_or_default();
+            let line = run
+                .trace
+                .lines()
+                .nth(usize::try_from(*line)? - 1)
+                .unwrap_or_default();
             let (line, why) = (printable(line), printable(why));
-            error.get_or_insert(anyhow!("the host wrote the event `{line:.300}`, which can't be read: {why}"));
+            error.get_or_insert(anyhow!(
+                "the host wrote the event `{line:.300}`, which can't be read: {why}"
+            ));
         }
         let checked = report.map(|it| it.checked.clone()).unwrap_or_default();
-        let unchecked = report.iter().flat_map(|it| &it.unchecked).map(|it| it.0).collect();
+        let unchecked = report
+            .iter()
+            .flat_map(|it| &it.unchecked)
+            .map(|it| it.0)
+            .collect();
         let model = Model::by_name(WORKLOAD).context("there is no model of lists")?;
         let summary = crate::judge::judge_in_memory(&evidence, &history, (&record, trace), model)?;
         Ok(Judged {
@@ -174,9 +213,12 @@ impl Judged {
     fn trigger(&self, hosted: &Hosted, violation: &Violation) -> Trigger {
         let until_us = violation.site.latest().map_or(u64::MAX, |it| it / 1_000);
         let faults = self.run.faults.iter();
-        let faults = faults.filter(|it| it.phase == Phase::Injected && it.time_us <= until_us && it.fault != Fault::Rest);
+        let faults = faults
+            .filter(|it| it.phase == Phase::Injected && it.time_us <= until_us && it.fault != Fault::Rest);
         let faults = faults.map(|it| Need::Fault(it.fault.family().into()));
-        let values = hosted.unusual(&self.scenario).map(|(name, value)| Need::Variable(format!("{name}={value}")));
+        let values = hosted
+            .unusual(&self.scenario)
+            .map(|(name, value)| Need::Variable(format!("{name}={value}")));
         without_milder(&faults.chain(values).collect())
     }
 }

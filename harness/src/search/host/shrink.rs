@@ -25,7 +25,10 @@ pub(crate) fn shrink(
     // For `minimize`, a run violates a property if it has the finding.
     let run = |scenario: &Scenario, overrides| {
         let mut runner = runner.borrow_mut();
-        let judged = runner.as_mut().filter(|_| !is_over()).and_then(|it| it.run(scenario, overrides).ok());
+        let judged = runner
+            .as_mut()
+            .filter(|_| !is_over())
+            .and_then(|it| it.run(scenario, overrides).ok());
         let Some(judged) = judged.filter(|it| it.error.is_none()) else {
             *runner = None;
             return nothing_found(scenario.seed);
@@ -44,7 +47,14 @@ pub(crate) fn shrink(
     let smaller = |scenario: Scenario| {
         let run = |seed, options: &Options, overrides: Overrides| {
             let options = options.clone();
-            Ok::<_, std::convert::Infallible>(run(&Scenario { seed, options, ..scenario.clone() }, overrides))
+            Ok::<_, std::convert::Infallible>(run(
+                &Scenario {
+                    seed,
+                    options,
+                    ..scenario.clone()
+                },
+                overrides,
+            ))
         };
         let Ok(small) = minimize(&scenario, RUNS_MAX, &run);
         small.map_or(scenario.clone(), |it| it.0)
@@ -53,10 +63,16 @@ pub(crate) fn shrink(
     let mut best = small.clone();
     for (name, _) in hosted.unusual(&small) {
         let mut usual = best.clone();
-        usual.host.iter_mut().for_each(|it| drop(it.variables.remove(name)));
+        usual
+            .host
+            .iter_mut()
+            .for_each(|it| drop(it.variables.remove(name)));
         let usual = hosted.adopt(usual);
         let seeds = (0..SEEDS_FOR_VALUE).map(|it| usual.seed.wrapping_add(it));
-        let mut candidates = seeds.map(|seed| Scenario { seed, ..usual.clone() });
+        let mut candidates = seeds.map(|seed| Scenario {
+            seed,
+            ..usual.clone()
+        });
         best = (candidates.find(|it| run(it, it.overrides()).report.violation.is_some())).unwrap_or(best);
     }
     if best == small { small } else { smaller(best) }
@@ -88,10 +104,17 @@ pub(crate) fn steps(scenario: &Scenario) -> Vec<String> {
         let is_instant = matches!(it.fault, Fault::Transfer(_) | Fault::Snapshot(_));
         match it.for_us == 0 || is_instant {
             true => format!("{at}: {}", it.fault),
-            false => format!("{at}: {}, until {}", it.fault, clock(healed_us.min(it.at_us + it.for_us) * 1_000, 3)),
+            false => format!(
+                "{at}: {}, until {}",
+                it.fault,
+                clock(healed_us.min(it.at_us + it.for_us) * 1_000, 3)
+            ),
         }
     });
-    let requests = scenario.turns.as_ref().map(|it| format!(" and {}", counted(it.len() as u64, "request")));
+    let requests = scenario
+        .turns
+        .as_ref()
+        .map(|it| format!(" and {}", counted(it.len() as u64, "request")));
     let start = format!(
         "{} at first, {}{} until {}",
         counted(scenario.options.nodes as u64, "voter"),

@@ -20,34 +20,64 @@ use crate::triage::Case;
 ///
 /// # Errors
 /// When a file can't be written.
-pub(crate) fn write(judged: &Judged, case: Option<&Case>, directory: &RunDirectory) -> anyhow::Result<Summary> {
+pub(crate) fn write(
+    judged: &Judged,
+    case: Option<&Case>,
+    directory: &RunDirectory,
+) -> anyhow::Result<Summary> {
     let (path, mut recorded) = (std::path::absolute(&directory.path)?, judged.run.recorded.clone());
     // What has ended the run may be no finding, or a later one.
-    recorded.events.retain(|it| !matches!(it.what, EventKind::Violated { .. }));
-    let mut title = judged.summary.reason.lines().next().unwrap_or_default().to_owned();
+    recorded
+        .events
+        .retain(|it| !matches!(it.what, EventKind::Violated { .. }));
+    let mut title = judged
+        .summary
+        .reason
+        .lines()
+        .next()
+        .unwrap_or_default()
+        .to_owned();
     if let Some(case) = case.filter(|_| !recorded.events.is_empty()) {
         let time_us = case.site.time.map_or(recorded.report.virtual_us, |it| it / 1_000);
-        let (property, text) = (case.name(), case.story.lines().next().unwrap_or_default().to_owned());
+        let (property, text) = (
+            case.name(),
+            case.story.lines().next().unwrap_or_default().to_owned(),
+        );
         title.clone_from(&text);
         let violated = TraceEvent {
             time_us,
-            node: case.site.nodes.first().filter(|it| judged.evidence.run.nodes.contains(it)).cloned(),
+            node: case
+                .site
+                .nodes
+                .first()
+                .filter(|it| judged.evidence.run.nodes.contains(it))
+                .cloned(),
             what: EventKind::Violated { property, text },
         };
         let at = recorded.events.partition_point(|it| it.time_us <= time_us);
         recorded.events.insert(at, violated);
     }
     let mut diagram = diagram::diagram("", &recorded, &BTreeMap::new());
-    diagram.title = format!("{}, seed {}: {title}", judged.scenario.protocol, judged.scenario.seed);
+    diagram.title = format!(
+        "{}, seed {}: {title}",
+        judged.scenario.protocol, judged.scenario.seed
+    );
     let events = run_directory::events(&judged.operations, &judged.run.faults);
     run_directory::write_records(&path, &judged.scenario, &recorded, &events, &diagram)?;
     if !judged.run.trace.is_empty() {
         RunFile::Trace.write(&path, &judged.run.trace)?;
     }
-    RunFile::Nodes.write(&path, serde_json::json!({"cluster": judged.record.header}).to_string() + "\n")?;
+    RunFile::Nodes.write(
+        &path,
+        serde_json::json!({"cluster": judged.record.header}).to_string() + "\n",
+    )?;
     NodeRecord::append(&path, &judged.record.entries)?;
     let mut evidence = judged.evidence.clone();
-    evidence.run.name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    evidence.run.name = path
+        .file_name()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .into_owned();
     evidence.run.command = command(&["replay".into(), from_here(&path).display().to_string()]);
     evidence.write(&path)?;
 

@@ -32,7 +32,7 @@ pub(crate) struct Cluster<H: Host> {
     pub(crate) outcomes: Vec<(RequestId, Outcome)>,
     pub(crate) network: Network,
     /// The deliveries that wait for the end of a hold, each with its receiver.
-    held_messages: Vec<(NodeId, NodeEvent<H::Message, H::Event>)>,
+    held_messages: Vec<(NodeId, EventOf<H>)>,
     pub(crate) disk_random: Random,
     clock_random: Random,
     clock_drift_percent: u32,
@@ -55,6 +55,8 @@ pub(crate) struct Cluster<H: Host> {
     /// Whether any node has committed anything.
     pub(crate) has_committed: bool,
 }
+
+type EventOf<H> = NodeEvent<<H as Host>::Message, <H as Host>::Event>;
 
 /// What a random draw decides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -236,10 +236,8 @@ impl<'a> Host for Piped<'a> {
     }
 
     fn crash(cluster: &mut Cluster<Self>, id: NodeId, _: bool) -> usize {
-        // Only then are all writes known, and no effect of this incarnation can be taken for one of the next.
-        if !cluster.host.commands.is_empty() || !cluster.host.has_ticks {
-            cluster.host.failure = Self::flush(cluster).err();
-        }
+        // Only then are all of its writes known.
+        cluster.host.failure = Self::flush(cluster).err();
         let random = cluster.local_random(Purpose::Crash, id, id);
         let (Some(node), Some(mut random)) = (cluster.nodes.get_mut(&id), random) else {
             return 0;
@@ -251,6 +249,8 @@ impl<'a> Host for Piped<'a> {
             cluster.now,
             format_args!("crash {}{}", number(&id), kept.concat()),
         );
+        // In a later batch, its timers would fire before the command.
+        cluster.host.failure = Self::flush(cluster).err();
         writes.len() - kept.len()
     }
 

@@ -37,19 +37,26 @@ pub(crate) fn read(path: &Path, text: &str, variant: Option<&str>) -> Result<Opt
         return Ok(None);
     };
     // One process serves many seeds, and gets their variables with each.
-    let command = source.command(&host.command, &[]).map_err(|wrong| {
-        match wrong.split_once("; there are:") {
-            Some((start, _)) => format!("{start}: a host gets the variables of each seed with the command `begin`"),
-            None => wrong,
-        }
-    })?;
+    let command =
+        source
+            .command(&host.command, &[])
+            .map_err(|wrong| match wrong.split_once("; there are:") {
+                Some((start, _)) => {
+                    format!("{start}: a host gets the variables of each seed with the command `begin`")
+                }
+                None => wrong,
+            })?;
     let name = source.name(&tables)?;
     Ok(Some(Host {
-        name: variants.chosen.map_or(name.clone(), |variant| format!("{name}-{variant}")),
+        name: variants
+            .chosen
+            .map_or(name.clone(), |variant| format!("{name}-{variant}")),
         command: command.iter().map(|it| it.fill(|_, _| "".into())).collect(),
         folder: source.folder(&tables),
         variables,
-        least_nodes: source.positive(tables.cluster.least_nodes.as_ref())?.map(usize::from),
+        least_nodes: source
+            .positive(tables.cluster.least_nodes.as_ref())?
+            .map(usize::from),
         recovery_limit: source.optional(&tables.cluster.recovery_limit, duration)?,
         without_faults: tables.run.without_faults.clone(),
         writes_trace: tables.node.trace,
