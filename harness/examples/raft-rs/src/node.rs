@@ -6,7 +6,7 @@ use partita_host::{Input, Io, Node, RequestId, Role, Status, WriteId};
 use partita_raft_rs::Trace;
 use protobuf::Message as _;
 use raft::StateRole;
-use raft::prelude::{Entry, Message, RawNode};
+use raft::prelude::{Entry, Message, MessageType, RawNode};
 
 use crate::logger::logger;
 use crate::reads::Reads;
@@ -126,6 +126,10 @@ impl Replica {
 
     fn receive(&mut self, bytes: &[u8]) {
         let message = Message::parse_from_bytes(bytes).expect("a peer sends only messages");
+        // The library takes a snapshot's members at once, and would then apply an older change to those.
+        if self.settings.apply_first && message.msg_type == MessageType::MsgSnapshot {
+            self.apply_all();
+        }
         // A removed node may not know of its removal, and would disturb the others with its elections.
         if !(self.settings.guards && self.state.retired.contains(&message.from)) {
             // The library refuses responses from nodes that it does not know, which does no harm.

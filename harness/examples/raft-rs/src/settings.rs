@@ -13,6 +13,7 @@ pub struct Settings {
     pub guards: bool,
     pub term_first: bool,
     pub store_commit: bool,
+    pub apply_first: bool,
 }
 
 impl Settings {
@@ -26,6 +27,7 @@ impl Settings {
             guards: io.is_on("guards"),
             term_first: io.is_on("term_first"),
             store_commit: io.is_on("store_commit"),
+            apply_first: io.is_on("apply_first"),
         }
     }
 }
