@@ -89,6 +89,11 @@ impl Log {
         }
     }
 
+    /// The newest vote, which may not be durable yet.
+    pub fn vote(&self) -> Option<Vote> {
+        self.contents().vote
+    }
+
     fn contents(&self) -> MutexGuard<'_, Contents> {
         self.contents.lock().unwrap()
     }
@@ -136,7 +141,7 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn read_vote(&mut self) -> StorageResult<Option<Vote>> {
-        Ok(self.contents().vote)
+        Ok(self.vote())
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> StorageResult<()> {

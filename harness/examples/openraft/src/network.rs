@@ -16,6 +16,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
 
+use crate::log::Log;
 use crate::runtime::TICK;
 use crate::trace;
 use crate::types::{Raft, Types, decode, encode};
@@ -49,11 +50,15 @@ struct OpenCall {
 pub struct Network {
     io: Io,
     calls: Arc<Mutex<BTreeMap<CallId, OpenCall>>>,
+    log: Log,
+    checks_vote: bool,
 }
 
 impl Network {
-    pub fn new(io: Io) -> Self {
+    pub fn new(io: Io, log: Log) -> Self {
         Self {
+            checks_vote: io.is_on("check_vote"),
+            log,
             io,
             calls: Arc::default(),
         }
@@ -165,6 +170,10 @@ impl RaftNetwork<Types> for Client {
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> CallResult<AppendEntriesResponse<u64>> {
+        // The library's replication outlives its leadership, and then reads what the next leader has written.
+        if self.network.checks_vote && self.network.log.vote() != Some(request.vote) {
+            return std::future::pending().await;
+        }
         trace::propose_entries(&self.network.io, self.peer, &request);
         self.call("AppendEntries", Request::Append(request)).await
     }

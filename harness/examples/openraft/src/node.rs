@@ -30,23 +30,23 @@ impl Node for OpenRaftNode {
     const COMMANDS: &[&str] = &["voter", "learner", "demote", "remove", "transfer", "snapshot"];
 
     fn start(io: Io) -> Self {
-        let mut node = Self {
-            tasks: Tasks::new(io.random()),
-            writes: PendingWrites::default(),
-            network: Network::new(io.clone()),
-            server: Arc::default(),
+        let writes = PendingWrites::default();
+        let snapshots = Snapshots::open(io.clone(), writes.clone());
+        let log = Log::open(io.clone(), writes.clone(), snapshots.clone());
+        let machine = Machine::open(io.clone(), writes.clone(), snapshots);
+        let network = Network::new(io.clone(), log.clone());
+        let server = Arc::new(OnceLock::new());
+        let mut tasks = Tasks::new(io.random());
+        tasks.spawn(run(io.clone(), network.clone(), log, machine, server.clone()));
+        tasks.settle();
+        Self {
             resets_calls: io.is_on("reset_calls"),
             io,
-        };
-        let library = run(
-            node.io.clone(),
-            node.writes.clone(),
-            node.network.clone(),
-            node.server.clone(),
-        );
-        node.tasks.spawn(library);
-        node.tasks.settle();
-        node
+            tasks,
+            writes,
+            network,
+            server,
+        }
     }
 
     fn step(&mut self, inputs: Vec<Input>) {
@@ -109,19 +109,11 @@ impl OpenRaftNode {
 }
 
 /// Starts the library from the disk, and panics if it stops, which it would otherwise do in silence.
-async fn run(io: Io, writes: PendingWrites, network: Network, server: Arc<OnceLock<Server>>) {
-    let snapshots = Snapshots::open(io.clone(), writes.clone());
-    let log = Log::open(io.clone(), writes.clone(), snapshots.clone());
-    let machine = Machine::open(io.clone(), writes, snapshots);
+async fn run(io: Io, network: Network, log: Log, machine: Machine, server: Arc<OnceLock<Server>>) {
     let config = Arc::new(settings::config(&io));
     let raft = Raft::new(io.id(), config, network, log, machine.clone()).await;
     let raft = raft.unwrap_or_else(|error| panic!("the library does not start: {error}"));
-    server.get_or_init(|| Server {
-        io: io.clone(),
-        raft: raft.clone(),
-        machine,
-        reads_through_log: io.variable::<String>("reads") == "log",
-    });
+    server.get_or_init(|| Server::new(io.clone(), raft.clone(), machine));
 
     if io
         .founders()

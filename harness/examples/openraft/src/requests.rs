@@ -12,13 +12,24 @@ use crate::types::{Raft, encode};
 
 #[derive(Clone)]
 pub struct Server {
-    pub io: Io,
+    io: Io,
     pub raft: Raft,
     pub machine: Machine,
-    pub reads_through_log: bool,
+    reads_through_log: bool,
+    keeps_leader: bool,
 }
 
 impl Server {
+    pub fn new(io: Io, raft: Raft, machine: Machine) -> Self {
+        Self {
+            reads_through_log: io.variable::<String>("reads") == "log",
+            keeps_leader: io.is_on("keep_leader"),
+            io,
+            raft,
+            machine,
+        }
+    }
+
     pub async fn serve(self, request: RequestId, call: Call) {
         let answer = match call {
             Call::Snapshot => outcome(self.raft.trigger().snapshot().await),
@@ -27,6 +38,9 @@ impl Server {
             _ if self.raft.metrics().borrow().state != ServerState::Leader => Answer::fail("not the leader"),
             Call::Read { key } => self.write(Lists::read_command(&key)).await,
             Call::Append { key, value } => self.write(Lists::append_command(&key, &value)).await,
+            _ if self.keeps_leader && self.costs_own_vote(&call) => {
+                Answer::fail("the leader must stay a voter")
+            }
             Call::Learner(node) => outcome(self.raft.add_learner(node, EmptyNode {}, false).await),
             Call::Voter(node) => self.add_voter(node).await,
             Call::Demote(node) => {
@@ -54,6 +68,19 @@ impl Server {
         let state = self.machine.state();
         trace::serve(&self.io, request, state.applied);
         state.lists.read(key)
+    }
+
+    /// Any change also ends a joint consensus that an earlier leader has left, and so drops its old voters.
+    fn costs_own_vote(&self, call: &Call) -> bool {
+        let id = self.io.id();
+        let members = self.raft.metrics().borrow().membership_config.clone();
+        let new_voters = members.membership().get_joint_config().last();
+        let is_leaving = !new_voters.is_some_and(|voters| voters.contains(&id));
+        match *call {
+            Call::Demote(node) | Call::Remove(node) => is_leaving || node == id,
+            Call::Voter(_) | Call::Learner(_) => is_leaving,
+            _ => false,
+        }
     }
 
     async fn add_voter(&self, node: u64) -> Answer {

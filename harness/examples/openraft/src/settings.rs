@@ -14,12 +14,12 @@ pub fn config(io: &Io) -> Config {
     let tick = TICK.as_millis() as u64;
     let (election, heartbeat) = (io.election_ticks() * tick, io.heartbeat_ticks() * tick);
     // A follower waits for the longest timeout, which is its leader's lease, and then for a random one.
-    let election_timeout_min = election / 2;
+    let election_timeout_min = election * 2 / 5;
     let config = Config {
         election_timeout_min,
-        election_timeout_max: election,
-        // This is also the timeout of each append, of which the tick that has begun may leave nothing.
-        heartbeat_interval: (heartbeat + tick).min(election_timeout_min - 1),
+        election_timeout_max: election * 4 / 5,
+        // This is also the timeout of each append, which must outlast the tick that has begun.
+        heartbeat_interval: (heartbeat + tick / 2).min(election_timeout_min - 1),
         install_snapshot_timeout: election,
         max_payload_entries: io.variable("payload_entries"),
         snapshot_policy: SnapshotPolicy::LogsSinceLast(io.variable("snapshot_interval")),

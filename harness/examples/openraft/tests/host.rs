@@ -6,7 +6,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 
 const VARIABLES: &str = r#"{"reads":"index","all_initialize":"0","payload_entries":"300","snapshot_interval":"5",
 "kept_entries":"0","purge_batch":"1","chunk_bytes":"3145728","apply_lags":"0","reset_calls":"0",
-"save_committed":"1","purge_waits":"1"}"#;
+"save_committed":"1","purge_waits":"1","check_vote":"1","keep_leader":"1"}"#;
 
 struct Host {
     process: Child,
