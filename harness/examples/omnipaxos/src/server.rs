@@ -20,6 +20,8 @@ struct Options {
     snapshot_interval: usize,
     merge_deltas: bool,
     skip_stale_syncs: bool,
+    keep_promises: bool,
+    rejoin: bool,
 }
 
 pub struct Server {
@@ -28,8 +30,10 @@ pub struct Server {
     paxos: OmniPaxos<Command, FileStorage>,
     outgoing: Vec<Message<Command>>,
     lists: Lists,
+    decided: usize,
     applied: usize,
     installed: u64,
+    ticks_without_leader: u64,
     /// By the ids of their commands.
     waiting: BTreeMap<u64, RequestId>,
 }
@@ -49,13 +53,17 @@ impl Node for Server {
                 snapshot_interval: io.variable("snapshot_interval"),
                 merge_deltas: io.is_on("merge_deltas"),
                 skip_stale_syncs: io.is_on("skip_stale_syncs"),
+                keep_promises: io.is_on("keep_promises"),
+                rejoin: io.is_on("rejoin"),
             },
             paxos: open(&io),
             io,
             outgoing: Vec::new(),
             lists: Lists::default(),
+            decided: 0,
             applied: 0,
             installed: 0,
+            ticks_without_leader: 0,
             waiting: BTreeMap::new(),
         };
         server.apply_decided();
@@ -67,7 +75,7 @@ impl Node for Server {
     fn step(&mut self, inputs: Vec<Input>) {
         for input in inputs {
             match input {
-                Input::Tick => self.paxos.tick(),
+                Input::Tick => self.tick(),
                 Input::Message { bytes, .. } => self.receive(Packet::decode(&bytes)),
                 Input::Reconnected(peer) => self.paxos.reconnected(peer),
                 Input::Request(request, call) => self.serve(request, call),
@@ -123,11 +131,30 @@ fn open(io: &Io) -> OmniPaxos<Command, FileStorage> {
 }
 
 impl Server {
+    fn tick(&mut self) {
+        self.paxos.tick();
+        self.ticks_without_leader = match self.paxos.get_current_leader() {
+            Some((_, true)) => 0,
+            _ => self.ticks_without_leader + 1,
+        };
+        if self.options.rejoin
+            && self.ticks_without_leader > workarounds::REJOIN_TIMEOUTS * self.io.election_ticks()
+        {
+            self.ticks_without_leader = 0;
+            self.paxos.try_become_leader();
+        }
+    }
+
     fn receive(&mut self, packet: Packet) {
         match packet {
             Packet::TakeOver => self.paxos.try_become_leader(),
             Packet::Library(Message::SequencePaxos(mut message)) => {
                 if self.options.skip_stale_syncs && workarounds::is_stale_sync(&message.msg, self.applied) {
+                    return;
+                }
+                let is_preparing = self.paxos.get_current_leader() == Some((self.io.id(), false));
+                if self.options.keep_promises && is_preparing && workarounds::withdraws_promise(&message.msg)
+                {
                     return;
                 }
                 if self.options.merge_deltas {
@@ -185,12 +212,11 @@ impl Server {
 
     fn apply_decided(&mut self) {
         let decided = self.paxos.get_decided_idx();
-        if decided == self.applied {
-            return;
+        if decided != self.decided {
+            self.decided = decided;
+            self.io.trace("commit", format_args!(r#""last":{decided}"#));
         }
-        self.io.trace("commit", format_args!(r#""last":{decided}"#));
-        let entries = self.paxos.read_decided_suffix(self.applied);
-        for entry in entries.expect("the decided entries can be read") {
+        for entry in self.paxos.read_decided_suffix(self.applied).unwrap_or_default() {
             match entry {
                 LogEntry::Decided(command) => self.apply(&command),
                 LogEntry::Snapshotted(entry) => {

@@ -1,10 +1,14 @@
-//! Keeps the bugs of OmniPaxos 0.2.4 away, by looking at messages before the library gets them.
+//! Keeps the bugs of OmniPaxos 0.2.4 away, mostly by looking at messages before the library gets them.
 
 use omnipaxos::messages::sequence_paxos::PaxosMsg;
 use omnipaxos::storage::{Snapshot, SnapshotType};
 use partita_host::Lists;
 
 use crate::command::{Command, EncodedLists};
+
+/// A node that has promised a higher ballot than the leader's is left out until the next election. So after this
+/// many election timeouts without a leader, it stands itself.
+pub const REJOIN_TIMEOUTS: u64 = 10;
 
 /// A delta begins where the receiver's decided log ends, but the library adds it to another state than that.
 pub fn merge_delta(message: &mut PaxosMsg<Command>, lists: &Lists, decided: usize) {
@@ -32,4 +36,10 @@ pub fn is_stale_sync(message: &PaxosMsg<Command>, decided: usize) -> bool {
         Some(SnapshotType::Delta(delta)) => sync.sync_idx < decided + delta.slots(),
         _ => sync.sync_idx < decided,
     }
+}
+
+/// Whether it makes a leader discard the sender's promise. In its prepare phase, the leader then still adopts the
+/// snapshot of that promise, but not its decided index. A follower that needs a `Prepare` asks for it again.
+pub fn withdraws_promise(message: &PaxosMsg<Command>) -> bool {
+    matches!(message, PaxosMsg::PrepareReq(_) | PaxosMsg::NotAccepted(_))
 }

@@ -35,6 +35,21 @@ impl Snapshot<Value> for Values {
 
 pub type Node = OmniPaxos<Value, MemoryStorage<Value>>;
 
+pub fn start(pid: u64, size: u64, storage: MemoryStorage<Value>) -> Node {
+    let cluster = ClusterConfig {
+        configuration_id: 1,
+        nodes: (1..=size).collect(),
+        ..ClusterConfig::default()
+    };
+    let server = ServerConfig {
+        pid,
+        election_tick_timeout: 5,
+        resend_message_tick_timeout: 1,
+        ..ServerConfig::default()
+    };
+    cluster.build_for_server(server, storage).unwrap()
+}
+
 pub struct Cluster {
     nodes: Vec<Node>,
     in_flight: Vec<Message<Value>>,
@@ -44,25 +59,10 @@ pub struct Cluster {
 
 impl Cluster {
     pub fn new(size: u64) -> Self {
-        let start = |pid| {
-            let cluster = ClusterConfig {
-                configuration_id: 1,
-                nodes: (1..=size).collect(),
-                ..ClusterConfig::default()
-            };
-            let server = ServerConfig {
-                pid,
-                // A tick only resends.
-                election_tick_timeout: u64::MAX,
-                resend_message_tick_timeout: 1,
-                ..ServerConfig::default()
-            };
-            cluster
-                .build_for_server(server, MemoryStorage::default())
-                .unwrap()
-        };
         Self {
-            nodes: (1..=size).map(start).collect(),
+            nodes: (1..=size)
+                .map(|pid| start(pid, size, MemoryStorage::default()))
+                .collect(),
             in_flight: Vec::new(),
             cut_off: BTreeSet::new(),
         }
@@ -92,6 +92,15 @@ impl Cluster {
     pub fn settle(&mut self) {
         let pids = 1..=self.nodes.len() as u64;
         while (pids.clone()).any(|from| pids.clone().any(|to| self.deliver(from, to))) {}
+    }
+
+    /// Lets time pass on all nodes, and delivers their messages at once.
+    pub fn run(&mut self, ticks: u64) {
+        for _ in 0..ticks {
+            self.settle();
+            self.nodes.iter_mut().for_each(Node::tick);
+        }
+        self.settle();
     }
 
     pub fn append(&mut self, pid: u64, value: u64) {
