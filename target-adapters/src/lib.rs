@@ -103,6 +103,11 @@ pub fn check_has_nodes(named: &str) -> Result<(), String> {
     if !is_definition(named) {
         return Ok(());
     }
+    if host(Path::new(named))?.is_some_and(|it| !it.has_nodes) {
+        return Err(format!(
+            "{named} has a host and no real nodes: use `partita simulate` or `partita hunt`, or add [node] and the calls of its clients"
+        ));
+    }
     defined(Path::new(named))?
         .check_has_nodes()
         .map_err(|why| format!("{named}:1: {why}"))

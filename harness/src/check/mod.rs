@@ -247,7 +247,8 @@ pub(crate) fn compare_traces(
 
 /// Checks a trace that has no run around it.
 pub(crate) fn check_trace<'a>(file: &'a Path, trace: &trace_file::Trace) -> Result<CheckedFile<'a>, Failure> {
-    let (outcome, _) = cluster::consensus::check(&Default::default(), &Default::default(), Some(trace), &[]);
+    let (outcome, broken) =
+        cluster::consensus::check(&Default::default(), &Default::default(), Some(trace), &[]);
     let mut results = CheckResults::default();
     outcome
         .into_iter()
@@ -256,11 +257,16 @@ pub(crate) fn check_trace<'a>(file: &'a Path, trace: &trace_file::Trace) -> Resu
     if trace.report.malformed.is_some() && analysis.verdict != Verdict::Invalid {
         return Err(Failure::Usage(anyhow::Error::msg(analysis.reason)));
     }
+    // A wrong step that comes in every trace must not hide the lines of a rarer one.
+    let later = broken.into_iter().skip(1).map(|it| Analysis {
+        reason: it.story,
+        ..analysis.clone()
+    });
     Ok(CheckedFile {
         file,
         operations: 0,
+        other_checks: later.collect(),
         analysis,
-        other_checks: Vec::new(),
         lints: Vec::new(),
         findings: Vec::new(),
         notes: results

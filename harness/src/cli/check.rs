@@ -167,12 +167,10 @@ impl CheckedFile<'_> {
             _ => units::counted(*operations as u64, "operation"),
         };
         // The quoted lines of a trace keep their breaks.
-        let reason = Vec::from_iter(
-            analysis
-                .reason
-                .split(|it| is_of_trace && it == '\n')
-                .map(printable),
-        );
+        let reason = |check: &partita_checker::Analysis| {
+            let is_of_trace = CheckKind::of(check) == CheckKind::Consensus;
+            Vec::from_iter(check.reason.split(|it| is_of_trace && it == '\n').map(printable)).join("\n  ")
+        };
         // Transactions have their keys inside, and are judged together; so is all that a user's own check sees.
         if analysis.isolation.is_none()
             && Model::by_name(&analysis.model)
@@ -189,7 +187,7 @@ impl CheckedFile<'_> {
             "{}: {} ({counts}): {}\n",
             printable(&file.to_string_lossy()),
             headline(analysis.verdict, self.is_weak()),
-            reason.join("\n  ")
+            reason(analysis)
         );
         for why in weaknesses {
             put(&mut text, &format!("  the pass is weak: {why}"));
@@ -201,9 +199,11 @@ impl CheckedFile<'_> {
                 } else {
                     &check.model
                 };
-                put(
-                    &mut text,
-                    &format!("  also {name}: {}: {}", check.verdict, check.reason),
+                text += &format!(
+                    "  also {}: {}: {}\n",
+                    printable(name),
+                    check.verdict,
+                    reason(check)
                 );
             }
             for anomaly in check.distinct_anomalies() {

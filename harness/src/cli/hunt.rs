@@ -36,8 +36,10 @@ use crate::search::hunt::directory::HuntDir;
 use crate::search::hunt::hunting::{Finding, Runs};
 use crate::search::hunt::reproduce::{Reproduction, reproduce};
 use crate::search::hunt::saved_state::{Corpus, Manner};
+use crate::search::hunt::simulation;
 use crate::search::hunt::summary::HuntSummary;
 use crate::search::hunt::{self, FAULTS, Hunt, RUN_SECONDS};
+use crate::search::tally::Tally;
 use crate::text::console::json_result;
 use crate::triage::known;
 
@@ -223,8 +225,11 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
                 );
             }
 
-            for (node, container) in Programs::locate(&plan)?.containers {
-                say(&format!("{node} is {container}"));
+            let hosted = simulation::hosted(&plan, varied.contains("nodes")).map_err(Failure::Usage)?;
+            if hosted.is_none_or(|it| it.host.has_nodes) {
+                for (node, container) in Programs::locate(&plan)?.containers {
+                    say(&format!("{node} is {container}"));
+                }
             }
             stored::resume_or_begin(&directory, plan, varied, given.contains("seed"))
         }
@@ -299,7 +304,7 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
     Ok(verdict)
 }
 
-/// Runs the control, and then the runs. Returns the first violation that is not known.
+/// Runs the host, the control, and then the runs. Returns the first violation that is not known.
 fn search(
     hunt: &mut Hunt,
     jobs: Option<usize>,
@@ -307,6 +312,28 @@ fn search(
     status: &Status<'_>,
     is_interrupted: &(dyn Fn() -> bool + Sync),
 ) -> anyhow::Result<Option<Finding>> {
+    if let Some(mut hosted) = simulation::hosted(&hunt.plan, hunt.dir.corpus.varied.contains("nodes"))? {
+        let mut progress =
+            |it: &Tally| status.set_step(&format!("simulating, {}", units::counted(it.finished, "seed")));
+        let simulated = hunt.simulate(&mut hosted, (jobs, budget), is_interrupted, &mut progress);
+        let new = Vec::from_iter(
+            hunt.dir
+                .corpus
+                .cases
+                .iter()
+                .filter(|it| it.is_simulated && it.fails()),
+        );
+        new.iter()
+            .for_each(|it| status.line(&format!("{}: {}", it.status(), it.headline())));
+        let has_found = !new.is_empty();
+        hunt.session.error = simulated.err().map(|error| format!("{error:#}"));
+        let is_over = hunt.session.error.is_some() || has_found && !budget.keeps_going || is_interrupted();
+        hunt.session.is_only_simulated = is_over || !hosted.host.has_nodes;
+        write_so_far(hunt, budget);
+        if hunt.session.is_only_simulated {
+            return Ok(None);
+        }
+    }
     status.set_step("trying one client and no fault");
     let failed = control::NO_FAULT.failure(&hunt.plan, &hunt.dir.unused(control::FOLDER), is_interrupted);
     hunt.session.control = failed.filter(|it| casts_doubt(it, &hunt.plan, &hunt.suppressions));

@@ -28,7 +28,7 @@ pub(super) struct Arguments {
     /// Write a node for this workload of Maelstrom instead, in Python or Go
     #[arg(short, long, value_parser = workloads())]
     workload: Option<&'static MaelstromWorkload>,
-    /// Copy the definition of this target instead, to change it; `embedded` is a sample that puts an embedded store behind HTTP, in Python, Go, Rust, C++ or Java, `sql` one with an embedded SQL database, and `application` one with a queue, a worker and two services
+    /// Copy the definition of this target instead, to change it; `embedded` is a sample that puts an embedded store behind HTTP, in Python, Go, Rust, C++ or Java, `sql` one with an embedded SQL database, `application` one with a queue, a worker and two services, and `host` a host for the simulator, in Python or Rust
     #[arg(long, value_name = "TARGET", value_parser = originals(), conflicts_with = "workload")]
     from: Option<Original>,
     /// Write a script instead, in Python or Go: a model, a check or a workload of your own. `client` writes a client program in any of the languages, for a protocol that a definition does not speak. `schemas` writes or renews the JSON Schemas of definitions, schedules, suppressions and traces
@@ -52,12 +52,14 @@ enum Original {
     Embedded,
     Sql,
     Application,
+    Host,
     Shipped(&'static Shipped),
 }
 
 const EMBEDDED: &str = "embedded";
 const SQL: &str = "sql";
 const APPLICATION: &str = "application";
+const HOST: &str = "host";
 
 #[derive(Clone, Copy, Default, clap::ValueEnum)]
 enum Language {
@@ -147,6 +149,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         (Some(Original::Embedded), _) => embedded(&arguments.folder, arguments.language)?,
         (Some(Original::Sql), _) => sql(&arguments.folder, arguments.language)?,
         (Some(Original::Application), _) => application(&arguments.folder, arguments.language)?,
+        (Some(Original::Host), _) => host(&arguments.folder, arguments.language)?,
         (Some(Original::Shipped(shipped)), _) if !matches!(arguments.language, Language::Python) => {
             return Err(usage!(
                 "`{}` is copied as it is: leave out --language",
@@ -161,17 +164,17 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
 }
 
 fn originals() -> impl TypedValueParser<Value = Original> {
-    let names =
-        PossibleValuesParser::new(
-            SHIPPED
-                .iter()
-                .map(Shipped::name)
-                .chain([EMBEDDED, SQL, APPLICATION]),
-        );
+    let names = PossibleValuesParser::new(SHIPPED.iter().map(Shipped::name).chain([
+        EMBEDDED,
+        SQL,
+        APPLICATION,
+        HOST,
+    ]));
     names.map(|name| match Shipped::find(&name) {
         Some(shipped) => Original::Shipped(shipped),
         None if name == EMBEDDED => Original::Embedded,
         None if name == SQL => Original::Sql,
+        None if name == HOST => Original::Host,
         None => Original::Application,
     })
 }
@@ -251,6 +254,51 @@ fn embedded(folder: &Path, language: Language) -> Result<(), Failure> {
          Then put your own engine where {} says YOUR ENGINE GOES HERE. What comes next: docs/systems/storage-engines.md\n",
         hunt(&definition),
         hunt(&format!("{definition}:unsynced")),
+        folder.join(files[1].0).display(),
+    ));
+    Ok(())
+}
+
+fn host(folder: &Path, language: Language) -> Result<(), Failure> {
+    // The crate `partita-host` is in the repository, which is known only where this program was built from it.
+    let repository = Path::new(env!("CARGO_MANIFEST_DIR")).parent();
+    let repository = repository
+        .filter(|it| it.join("harness/bindings/host/rust").is_dir())
+        .and_then(Path::to_str);
+    let manifest = template!("host/rust", "manifest.toml")
+        .1
+        .replace("REPOSITORY", repository.unwrap_or("REPOSITORY"));
+    let (files, build) = match language {
+        Language::Python => (
+            Vec::from(*templates!("host/python": "definition.toml", "node.py", "host.py")),
+            String::new(),
+        ),
+        Language::Rust => {
+            let [definition, source] = *templates!("host/rust": "definition.toml", "main.rs");
+            let path = folder.join("Cargo.toml").display().to_string();
+            let edit = repository.map_or(
+                format!("In {path}, replace REPOSITORY with the path of Partita's repository. "),
+                |_| String::new(),
+            );
+            let build = format!(
+                "{edit}Build it:\n  cargo build --release --manifest-path {}\n",
+                own_executable::quoted(&path)
+            );
+            (vec![definition, source, ("Cargo.toml", &manifest)], build)
+        }
+        _ => {
+            return Err(usage!(
+                "`--from host` comes in Python and Rust. Go has a package for hosts, and any language can be one (docs/cluster/simulate.md)"
+            ));
+        }
+    };
+    let definition = write_definition(folder, &files)?;
+    print(&format!(
+        "{definition} names a host for the simulator. {build}This should find nothing:\n  {}\n\
+         This finds acknowledged appends that a crash has lost:\n  {}\n\
+         Then put your library where {} says YOUR LIBRARY. What comes next: docs/cluster/simulate.md\n",
+        command(&["simulate", &definition, "--seeds", "100"]),
+        command(&["simulate", &definition, "--seeds", "100", "--variable", "sync=0"]),
         folder.join(files[1].0).display(),
     ));
     Ok(())

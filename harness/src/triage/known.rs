@@ -164,7 +164,7 @@ impl Suppression {
             let may_be_more =
                 |it: &Need| !case.is_proved() || own.contains(&any_form) && matches!(it, Need::Form(_));
             own.difference(&with_milder(&case.trigger))
-                .all(|it| *it == any_form)
+                .all(|it| *it == any_form || case.defaults.contains(it))
                 && case.trigger.difference(own).all(may_be_more)
         };
         // One bug of SQL has many names, so its trigger tells it, if there is one.

@@ -57,6 +57,9 @@ pub(crate) struct Case {
     pub(crate) object: String,
     #[serde(rename = "needs")]
     pub(crate) trigger: Trigger,
+    /// The variables that had their first values, which a suppression may name among its needs.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) defaults: Trigger,
     /// Other needs with which the test case of the example has failed too.
     #[serde(rename = "or_needs")]
     pub(crate) other_triggers: BTreeSet<Trigger>,

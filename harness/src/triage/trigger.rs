@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use partita_target::Variable;
 use serde::{Deserialize, Serialize};
 
 /// The fault that only restarts a node. In a test case, `reopen()` does that.
@@ -76,6 +77,20 @@ impl Need {
 /// This fault, and all that it includes, the mildest last.
 pub(crate) fn with_milder_faults(name: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(name), |name| Some(MILDER.iter().find(|it| it.0 == *name)?.1))
+}
+
+/// The first value of each variable that has several, unless the run's `unusual` needs give it another.
+pub(crate) fn defaults(variables: &[Variable], unusual: &Trigger) -> Trigger {
+    let is_changed = |name: &str| {
+        let mut values = unusual.iter().map(Need::to_string);
+        values.any(|it| it.split_once('=').is_some_and(|it| it.0 == name))
+    };
+    let unchanged = variables
+        .iter()
+        .filter(|it| it.values.len() > 1 && !is_changed(&it.name));
+    unchanged
+        .map(|it| Need::Variable(format!("{}={}", it.name, it.values[0])))
+        .collect()
 }
 
 pub(crate) fn has_fault(trigger: &Trigger) -> bool {

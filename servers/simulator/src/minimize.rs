@@ -4,11 +4,12 @@
 //! candidate is therefore tried with several. The result is small, not minimal.
 
 use partita_delta_debug::Shrinker;
+use partita_protocols::NodeId;
 
 use crate::options::Options;
 use crate::run_result::Violation;
 use crate::scenario::Scenario;
-use crate::schedule::{Schedule, Turn};
+use crate::schedule::{Fault, Schedule, Turn};
 use crate::simulation::{Overrides, Recorded};
 
 /// The seeds to try for each candidate. One with few operations runs quickly, and gets more.
@@ -89,6 +90,16 @@ pub fn minimize<E>(
     Ok(kept)
 }
 
+/// The groups of nodes that a fault names.
+fn groups(fault: &mut Fault) -> impl Iterator<Item = &mut Vec<NodeId>> {
+    match fault {
+        Fault::Crash(nodes) => vec![nodes],
+        Fault::Partition { one, other, .. } | Fault::Hold { one, other, .. } => vec![one, other],
+        _ => Vec::new(),
+    }
+    .into_iter()
+}
+
 /// The numbers of faults and operations.
 fn size(scenario: &Scenario) -> (usize, usize) {
     let turns = scenario.turns.as_ref().map_or(usize::MAX, Vec::len);
@@ -131,9 +142,23 @@ impl<E> Search<'_, E> {
             }
             self.fewer(|options| &mut options.nodes, 1)?;
             if (self.best.options.faulty_ms, self.size()) == before || self.runs_left == 0 {
-                return Ok(());
+                return self.spare_nodes();
             }
         }
+    }
+
+    /// Takes each node out of each fault that hits several, if the violation does not need it there.
+    fn spare_nodes(&mut self) -> Result<(), E> {
+        for number in 0..self.best.schedule.0.len() {
+            let mut fault = self.best.schedule.0[number].fault.clone();
+            for node in groups(&mut fault).flat_map(|it| it.clone()).collect::<Vec<_>>() {
+                self.try_change(|scenario| {
+                    let several = groups(&mut scenario.schedule.0[number].fault).filter(|it| it.len() > 1);
+                    several.for_each(|nodes| nodes.retain(|&it| it != node));
+                })?;
+            }
+        }
+        Ok(())
     }
 
     /// Heals all faults right after the violation, or as early as it still comes.

@@ -88,6 +88,12 @@ pub(super) struct Definition {
 }
 
 impl Definition {
+    /// Whether it has a host, and says neither how real nodes are started nor where they are.
+    pub(super) fn is_only_hosted(&self) -> bool {
+        let has_nodes = self.node.command.is_some() || self.node.image.is_some() || !self.role.is_empty();
+        self.host.is_some() && !has_nodes && self.attach.is_empty()
+    }
+
     /// The tables of objects are taken out first, because their names are not known to serde.
     pub(super) fn of(mut root: Spanned<DeTable<'_>>) -> Result<Definition, toml::de::Error> {
         let mut objects = Vec::new();
@@ -171,6 +177,7 @@ pub(super) struct Node {
 #[serde(deny_unknown_fields)]
 pub(super) struct Host {
     pub(super) command: Command,
+    pub(super) recovery_limit: Option<Text>,
 }
 
 /// The commands of a fault.

@@ -168,6 +168,7 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
         "avoided": summary.session.avoided,
         "absent": Vec::from_iter(absent.map(|(suppression, _, runs)| json!({"mark": suppression, "episodes": runs}))),
         "found": found,
+        "simulated": summary.session.simulated,
     });
     json_result(summary.verdict(), members)
 }

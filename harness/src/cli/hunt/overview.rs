@@ -35,7 +35,7 @@ pub(super) fn of<'a>(summary: &'a HuntSummary<'_>) -> Overview<'a> {
         Some((it.run.as_deref()?, format!("A run without a violation{strategy}")))
     });
     let version = String::from_iter(corpus.target_version.iter().map(|it| format!(" Tested: {it}.")));
-    Overview {
+    let overview = Overview {
         command: "hunt",
         directory: summary.directory.into(),
         verdict: summary.verdict(),
@@ -67,5 +67,13 @@ pub(super) fn of<'a>(summary: &'a HuntSummary<'_>) -> Overview<'a> {
             .collect(),
         details: details(summary),
         ..Overview::default()
+    };
+    match &summary.session.simulated {
+        Some(simulated) if summary.session.is_only_simulated => Overview {
+            charts: Vec::new(),
+            gaps: simulated.not_tested.clone(),
+            ..overview
+        },
+        _ => overview,
     }
 }

@@ -22,7 +22,6 @@ use crate::simulate::run_directory::RunDirectory;
 use crate::simulate::scenario_file;
 use crate::text::console::json_result;
 use crate::text::units::counted;
-use crate::triage::Case;
 use crate::triage::show::Listing;
 
 /// The default of `--shrink-time`.
@@ -229,7 +228,7 @@ impl Outcome<'_> {
 
     fn json(&self, arguments: &Arguments) -> serde_json::Value {
         let (totals, (verdict, reason)) = (self.totals, self.judged());
-        let first = totals.cases.iter().find(|it| Case::has_run(it)).map(|it| &it.run);
+        let first = totals.cases.iter().find(|it| it.has_run()).map(|it| &it.run);
         let run = self.kept.as_ref().or(first);
         let members = json!({
             "reason": reason,

@@ -15,7 +15,7 @@ use crate::os::files;
 use crate::plan::Plan;
 use crate::triage::known::{self, Suppression};
 use crate::triage::signature::Signature;
-use crate::triage::trigger::{Trigger, has_fault, with_milder};
+use crate::triage::trigger::{Trigger, defaults, has_fault, with_milder};
 use crate::triage::{Case, Shrank};
 
 /// A plan must pass so often without something to show that it needs that, and fail so often with it.
@@ -33,6 +33,7 @@ pub(crate) fn at_sight(plan: &Plan, run: &Path, suppressions: &[Suppression]) ->
             symptom: it.signature.line(),
             is_telling: it.signature.is_telling(),
             trigger: had(plan, &sighting, &it.signature),
+            defaults: defaults(plan.target.facts().variables, &plan.widest_trigger()),
             signature: it.signature.clone(),
             former_message: it.former_message.clone(),
             site: it.site.clone(),

@@ -48,6 +48,9 @@ pub(crate) struct System {
     /// Another program for the target's nodes
     #[arg(long, value_parser = option_values::program())]
     binary: Option<PathBuf>,
+    /// A value for a variable of the definition [default: its first]
+    #[arg(long = "variable", value_name = "NAME=VALUE")]
+    variables: Vec<String>,
     /// How nodes are connected
     #[arg(long, default_value = "auto", value_parser = ["auto", "netns", "switch", "proxy"])]
     network: String,
@@ -83,6 +86,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
         agent_image: system.agent_image.clone(),
         context: system.context.clone(),
         binary: system.binary.clone(),
+        variables: system.variables.clone(),
         network: system.network.clone(),
         nemesis: Vec::new(),
         // It checks a definition, and should say the same each time.

@@ -271,8 +271,8 @@ impl Totals {
         let lacking = OPTIONAL_COMMANDS
             .into_iter()
             .filter(|it| !self.commands.iter().any(|own| own == it));
-        let commands =
-            listed(lacking.collect()).map(|it| format!("the commands {it}, which the host does not list"));
+        let commands = listed(lacking.collect())
+            .map(|it| format!("{it}, which the host does not list among its commands"));
         let failover =
             (self.elections == 0).then(|| "failovers, since no status showed a second leader".into());
         invariants.into_iter().chain(commands).chain(failover).collect()

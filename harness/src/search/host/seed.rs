@@ -19,7 +19,7 @@ use crate::judge::trace_file::Trace;
 use crate::judge::violations::{self, Violation};
 use crate::simulate::run_directory;
 use crate::triage::signature::Signature;
-use crate::triage::trigger::{Need, Trigger, without_milder};
+use crate::triage::trigger::{Need, Trigger, defaults, without_milder};
 use crate::triage::{Case, known};
 
 /// A host that is started when it is needed, and again after each crash.
@@ -181,10 +181,12 @@ impl Judged {
     pub(crate) fn cases(&self, hosted: &Hosted) -> Vec<Case> {
         let now = || format_rfc3339_seconds(SystemTime::now()).to_string();
         let case = |it: &Violation| {
+            let trigger = self.trigger(hosted, it);
             let mut case = Case {
                 symptom: it.signature.line(),
                 is_telling: it.signature.is_telling(),
-                trigger: self.trigger(hosted, it),
+                defaults: defaults(&hosted.host.variables, &trigger),
+                trigger,
                 signature: it.signature.clone(),
                 site: it.site.clone(),
                 anomalies: vec![it.name.clone()],

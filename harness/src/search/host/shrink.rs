@@ -116,7 +116,7 @@ pub(crate) fn steps(scenario: &Scenario) -> Vec<String> {
         .as_ref()
         .map(|it| format!(" and {}", counted(it.len() as u64, "request")));
     let start = format!(
-        "{} at first, {}{} until {}",
+        "{} at first, {}{} until {}, and then the recovery",
         counted(scenario.options.nodes as u64, "voter"),
         counted(scenario.schedule.0.len() as u64, "fault"),
         requests.unwrap_or_default(),

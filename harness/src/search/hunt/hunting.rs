@@ -154,7 +154,7 @@ impl Runs<'_> {
             how: self,
             steering: Steering::default(),
             began: Instant::now(),
-            before: hunt.dir.corpus.seconds,
+            before: hunt.session.work_before.seconds,
             number: hunt.dir.corpus.begun() + hunt.dir.corpus.skipped,
             first_broke: 0,
             is_first_due: hunt.dir.is_carried_over && !hunt.plan.is_sql(),

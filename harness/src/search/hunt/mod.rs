@@ -12,6 +12,7 @@
 //!   snapshots, changes of members and restarts. [`warnings`]: its leaks and outages.
 //! - [`saved_state`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
 //! - [`options`]: which options of `run` a hunt takes. [`shards`]: a hunt on other machines.
+//! - [`simulation`]: the share of a definition's host.
 
 pub(crate) mod budget;
 mod capacity;
@@ -29,6 +30,7 @@ pub(crate) mod reproduce;
 pub(crate) mod room;
 pub(crate) mod saved_state;
 pub(crate) mod shards;
+pub(crate) mod simulation;
 mod spent;
 pub(crate) mod sql;
 mod steering;
@@ -141,6 +143,9 @@ pub(crate) struct Session {
     pub(crate) load_ms: u64,
     pub(crate) unjudged_ms: u64,
     pub(crate) tally: Tally,
+    pub(crate) simulated: Option<simulation::Simulated>,
+    /// Whether no real run is meant to follow the simulation.
+    pub(crate) is_only_simulated: bool,
     /// Whether any drawn run has done enough, with a known violation or without.
     pub(crate) has_tested: bool,
     pub(crate) reached: reached::Reached,

@@ -70,12 +70,9 @@ pub(crate) fn reproduce(
     // Only the counts of these runs matter. Failing to remove them does not affect the finding.
     let _ = partita_stored_run::remove_scratch(&options.runs_dir);
     let shrinking = shrinking?;
-    if let Some(case) = dir
-        .corpus
-        .cases
-        .iter_mut()
-        .find(|it| it.signature == finding.signature && options.original.ends_with(&it.run))
-    {
+    if let Some(case) = dir.corpus.cases.iter_mut().find(|it| {
+        it.signature == finding.signature && !it.is_simulated && options.original.ends_with(&it.run)
+    }) {
         shrinking.update(case, &finding.plan)?;
         case.plan = SMALL_PLAN.into();
     }

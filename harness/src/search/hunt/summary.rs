@@ -209,9 +209,19 @@ impl<'a> HuntSummary<'a> {
 
     fn judged(&self) -> (Verdict, String) {
         let summary = self.summary();
-        match &summary.error {
-            Some(error) if summary.tally.violated == 0 => (Verdict::HarnessFailure, error.clone()),
+        let (verdict, reason) = match &summary.error {
+            Some(error) if summary.tally.violated == 0 => return (Verdict::HarnessFailure, error.clone()),
             _ => summary.judged(),
+        };
+        match &self.session.simulated {
+            Some(it) if verdict != Verdict::Invalid && self.session.is_only_simulated => {
+                (it.verdict, it.reason.clone())
+            }
+            Some(it) if verdict != Verdict::Invalid => (
+                verdict.max(it.verdict),
+                format!("{reason}; in simulation, {}", it.reason),
+            ),
+            _ => (verdict, reason),
         }
     }
 
@@ -256,10 +266,16 @@ impl<'a> HuntSummary<'a> {
             } else {
                 ""
             };
+            let runs = (!self.session.is_only_simulated).then(|| counted(self.work().runs, "run"));
+            let seeds = self
+                .session
+                .simulated
+                .as_ref()
+                .map(|it| counted(it.seeds, "simulated seed"));
             return format!(
                 "{} in {} ({}){left}: {}",
                 counted(names.len() as u64, "finding"),
-                counted(self.work().runs, "run"),
+                Vec::from_iter(runs.into_iter().chain(seeds)).join(" and "),
                 minutes(self.work().seconds),
                 names[..names.len().min(NAMES_MAX)].join("; ")
                     + if names.len() > NAMES_MAX {
@@ -309,7 +325,7 @@ impl<'a> HuntSummary<'a> {
     }
 
     pub(crate) fn case_of(&self, finding: &Finding) -> Option<&Case> {
-        self.failing().find(|it| it.signature == finding.signature)
+        (self.failing()).find(|it| it.signature == finding.signature && !it.is_simulated)
     }
 
     /// Each suppression, how often it has matched since the hunt was resumed, and the runs since it last did.

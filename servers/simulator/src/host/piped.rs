@@ -362,7 +362,9 @@ impl Cluster<Piped<'_>> {
             Effect::Event => {
                 let host = &mut self.host;
                 if host.traced_at.replace(self.now) != Some(self.now) {
-                    let _ = writeln!(host.trace, r#"{{"e":"clock","time":{}}}"#, self.now * 1_000);
+                    // A step comes before the answers of its batch, which it may have caused.
+                    let time_ns = (self.now * 1_000).saturating_sub(1);
+                    let _ = writeln!(host.trace, r#"{{"e":"clock","time":{time_ns}}}"#);
                 }
                 host.trace.extend([line, "\n"]);
             }

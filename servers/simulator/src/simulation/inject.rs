@@ -224,6 +224,10 @@ impl<H: Host> Simulation<H> {
             self.cluster.resume(node);
             self.cluster.at_sync(node, None);
             self.cluster.set_slow(node, false);
+            // The skew of a built-in protocol's clock is within what its leases allow, and stays.
+            if self.recovery.is_some() {
+                self.cluster.set_clock(node, None);
+            }
             self.cluster.restart(node)?;
         }
         Ok(())

@@ -171,6 +171,11 @@ impl Source<'_> {
                 let message = "clients are either this program or calls, and there is a table of calls, too";
                 return Err(self.wrong(command.span(), message));
             }
+            // Its host takes the calls of lists, and it has no real nodes that would need others.
+            None if tables.is_only_hosted() => {
+                functions = vec![(object::LIST.name, &["append", "read"][..])];
+                Clients::Calls(calls)
+            }
             None => {
                 let message = "nothing says how clients talk to the system: describe the calls, as in [register] \
                             read = { get = \"/{key}\" }, or name a program, as in [client] command = \"python3 client.py\"";

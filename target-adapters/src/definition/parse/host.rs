@@ -20,13 +20,13 @@ pub struct Host {
     pub variables: Vec<Variable>,
     /// `[cluster] least_nodes`.
     pub least_nodes: Option<usize>,
-    /// `[cluster] recovery_limit`.
+    /// Its own `recovery_limit`, or else that of `[cluster]`.
     pub recovery_limit: Option<Duration>,
     /// `[run] without_faults`.
     pub without_faults: Vec<String>,
     /// Whether `[node]` promises a trace.
     pub writes_trace: bool,
-    /// Whether the definition also says how real nodes are started.
+    /// Whether the definition also has real nodes.
     pub has_nodes: bool,
 }
 
@@ -46,6 +46,7 @@ pub(crate) fn read(path: &Path, text: &str, variant: Option<&str>) -> Result<Opt
                 }
                 None => wrong,
             })?;
+    let limit = (host.recovery_limit.clone()).or(tables.cluster.recovery_limit.clone());
     let name = source.name(&tables)?;
     Ok(Some(Host {
         name: variants
@@ -57,9 +58,9 @@ pub(crate) fn read(path: &Path, text: &str, variant: Option<&str>) -> Result<Opt
         least_nodes: source
             .positive(tables.cluster.least_nodes.as_ref())?
             .map(usize::from),
-        recovery_limit: source.optional(&tables.cluster.recovery_limit, duration)?,
+        recovery_limit: source.optional(&limit, duration)?,
         without_faults: tables.run.without_faults.clone(),
         writes_trace: tables.node.trace,
-        has_nodes: tables.node.command.is_some() || tables.node.image.is_some() || !tables.role.is_empty(),
+        has_nodes: !tables.is_only_hosted(),
     }))
 }

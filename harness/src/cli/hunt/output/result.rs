@@ -101,7 +101,11 @@ fn on_one_screen(first: &str, middle: &str, last: &str, width: usize) -> String 
 fn brief(summary: &HuntSummary<'_>) -> String {
     let (session, corpus) = (&summary.session, summary.corpus);
     let first_line = |text: String| String::from_iter(text.split_inclusive('\n').next());
-    let mut text = session.reached.text(summary.plan);
+    let mut text = simulated(summary);
+    if session.is_only_simulated {
+        return text + &excused(summary) + &format!("  continue: {}\n", summary.resume());
+    }
+    text += &session.reached.text(summary.plan);
     let mut untested = suppressions(summary, false) + &troubles(summary);
     // Next to a new violation, it matters little what else might have been found.
     if summary.verdict() != Verdict::Invalid {
@@ -127,8 +131,12 @@ fn brief(summary: &HuntSummary<'_>) -> String {
 /// The violation that has ended the hunt, or else all that the hunt did and left undone.
 pub(in crate::cli::hunt) fn details(summary: &HuntSummary<'_>) -> String {
     let (session, corpus) = (&summary.session, summary.corpus);
+    if session.is_only_simulated {
+        return brief(summary);
+    }
     violation(summary).unwrap_or_else(|| {
         [
+            simulated(summary),
             session.reached.text(summary.plan),
             session.reached.missed(summary.plan),
             session.outages.text(),
@@ -202,6 +210,10 @@ fn of_all_nights(summary: &HuntSummary<'_>, lines: String) -> String {
         counted(summary.corpus.runs, "run")
     );
     heading + &String::from_iter(lines.lines().map(|it| format!("  {it}\n")))
+}
+
+fn simulated(summary: &HuntSummary<'_>) -> String {
+    String::from_iter(summary.session.simulated.iter().map(|it| it.text()))
 }
 
 /// The operations.

@@ -1,0 +1,148 @@
+//! The share of a hunt that goes to the host of its definition. What the simulator finds there counts like any other finding.
+
+use std::path::Path;
+use std::time::Duration;
+
+use partita_checker::Verdict;
+use partita_simulator::Scenario;
+use rand::RngExt;
+use serde::Serialize;
+
+use super::budget::Budget;
+use super::{FAULTS, Hunt};
+use crate::plan::Plan;
+use crate::search::driver::Driver;
+use crate::search::host::Hosted;
+use crate::search::host::search::HostSearch;
+use crate::search::tally::Tally;
+use crate::text::units::counted;
+
+/// Beside real nodes, the host gets one part in so many of the budget.
+const ONE_IN: u32 = 4;
+/// The longest time for shrinking one finding. Most take a few seconds.
+const SHRINK_TIME: Duration = Duration::from_secs(20);
+
+/// What the simulator has done in this night.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Simulated {
+    pub(crate) seeds: u64,
+    pub(crate) elections: u64,
+    pub(crate) operations: u64,
+    /// Those of the simulation alone.
+    pub(crate) verdict: Verdict,
+    pub(crate) reason: String,
+    pub(crate) not_tested: Vec<String>,
+    pub(crate) warning: Option<String>,
+}
+
+impl Simulated {
+    pub(crate) fn text(&self) -> String {
+        let (seeds, elections) = (counted(self.seeds, "seed"), counted(self.elections, "election"));
+        let gaps = self
+            .not_tested
+            .iter()
+            .map(|it| format!("  not simulated: {it}\n"));
+        let warning = self.warning.iter().map(|it| format!("  {it}\n"));
+        let operations = counted(self.operations, "operation");
+        format!(
+            "  simulated: {seeds}, with {elections} and {operations}\n{}",
+            String::from_iter(gaps.chain(warning))
+        )
+    }
+}
+
+/// The host that a hunt of this plan searches. A hunt that names its own faults, programs or cluster is about those alone.
+///
+/// # Errors
+/// When the definition or its suppressions can't be read.
+pub(crate) fn hosted(plan: &Plan, varies_nodes: bool) -> anyhow::Result<Option<Hosted>> {
+    let named = plan.target_as_named();
+    if !partita_targets::is_definition(named) {
+        return Ok(None);
+    }
+    let Some(host) = partita_targets::host(Path::new(named)).map_err(anyhow::Error::msg)? else {
+        return Ok(None);
+    };
+    let nodes = (!varies_nodes).then_some(plan.nodes.len());
+    let is_plain =
+        plan.to_request().nemesis == [FAULTS] && plan.placement.is_local() && !plan.names_other_programs();
+    let fits = nodes <= Some(partita_simulator::Options::HOST_VOTERS_MAX);
+    match is_plain && fits {
+        true => Hosted::read(named, nodes, &plan.variables),
+        false if host.has_nodes => Ok(None),
+        false => anyhow::bail!(
+            "`{named}` has only a host, whose seeds draw their own faults on up to 5 voters: give only --nodes and --variable"
+        ),
+    }
+}
+
+impl Hunt {
+    /// Searches the host for its share of the budget, beginning with the scenarios of earlier findings.
+    ///
+    /// # Errors
+    /// When the host can't be started, hangs or writes nonsense. Its findings until then are stored.
+    pub(crate) fn simulate(
+        &mut self,
+        hosted: &mut Hosted,
+        (jobs, budget): (Option<usize>, Budget),
+        is_interrupted: &(dyn Fn() -> bool + Sync),
+        progress: &mut dyn FnMut(&Tally),
+    ) -> anyhow::Result<()> {
+        hosted.suppressions.clone_from(&self.suppressions);
+        let (corpus, runs) = (&self.dir.corpus, self.dir.runs());
+        let share = budget.total / if hosted.host.has_nodes { ONE_IN } else { 1 };
+        // Each night has seeds of its own, also if the one before it was killed.
+        let night = format!(
+            "host after {} nights and {} s",
+            corpus.nights.len(),
+            corpus.seconds
+        );
+        let first = u64::from(partita_generator::random(self.plan.seed, &night).random::<u32>()) << 16;
+        let earlier = corpus.cases.iter().filter(|it| it.is_simulated);
+        let earlier = earlier.filter_map(|it| serde_json::from_str::<Scenario>(&it.saved_plan).ok());
+        let search = HostSearch {
+            hosted,
+            driver: Driver {
+                jobs: jobs.unwrap_or(usize::MAX).min(crate::os::jobs::cores()),
+                time: Some(share),
+                keeps_going: budget.keeps_going,
+                is_interrupted,
+            },
+            scenarios: earlier.map(|it| hosted.adopt(it)).collect(),
+            seeds: first..u64::MAX,
+            shrink_time: budget.shrink_time.unwrap_or(SHRINK_TIME),
+            all_shrink_time: budget
+                .for_shrinking(Duration::ZERO)
+                .map_or(Duration::MAX, |it| it.min(share / 2).max(share / 8)),
+            runs: &runs,
+        };
+        let mut totals = search.run(progress)?;
+        search.keep_examples(&mut totals);
+
+        let (verdict, reason) = totals.summary().judged();
+        self.session.simulated = Some(Simulated {
+            seeds: totals.tally.finished,
+            elections: totals.elections,
+            operations: totals.operations,
+            verdict,
+            reason,
+            not_tested: totals.gaps(),
+            warning: totals.repeat_warning(),
+        });
+        let corpus = &mut self.dir.corpus;
+        let seen = Vec::from_iter(totals.cases.into_iter().map(|mut case| {
+            case.run = Path::new("runs").join(case.run.file_name().unwrap_or_default());
+            (case.first, case.last) = (corpus.begun() + 1, corpus.begun() + 1);
+            case.add_to(&mut corpus.cases)
+        }));
+        // Every seed is a try of each earlier finding, so many nights without one show that it is fixed.
+        for (at, case) in corpus.cases.iter_mut().enumerate() {
+            if case.is_simulated && !seen.contains(&at) {
+                case.tries.add(0, totals.tally.finished);
+            }
+        }
+        corpus.seconds += budget.began.elapsed().as_secs_f64();
+        self.dir.save()?;
+        totals.error.map_or(Ok(()), |it| Err(anyhow::Error::msg(it)))
+    }
+}
