@@ -51,6 +51,7 @@ func optionsFrom(variables map[string]string) *options {
 	for name, value := range variables {
 		check(flags.Set(strings.ReplaceAll(name, "_", "-"), value))
 	}
+	options.mangle = 0 // The simulator has its own faults for that.
 	return options
 }
 

@@ -14,7 +14,7 @@ import (
 
 var errTimeout = errors.New("i/o timeout")
 
-// hostedNetwork stands in for the library's NetworkTransport. As over TCP, a request may be lost or late, but does not come twice.
+// hostedNetwork stands in for the library's NetworkTransport. Any request may be lost or late.
 type hostedNetwork struct {
 	life        *host.Life
 	inFlight    int
@@ -94,10 +94,15 @@ func appendCall(request *raft.AppendEntriesRequest) *call {
 	return &call{kind: "AppendEntries", request: new(*request)}
 }
 
+// mayComeTwice is true for the requests that rafttrace.Mangled repeats between real servers. TCP repeats none.
+func (c *call) mayComeTwice() bool {
+	return c.handled == nil && (c.kind == heartbeat || c.kind == "AppendEntries" || c.kind == "RequestVote")
+}
+
 func (n *hostedNetwork) send(to raft.ServerID, c *call) *call {
 	c.answer = make(chan raft.RPCResponse, 1)
 	n.life.Send(numberOf(to), c.kind, func(receiver host.Node) {
-		if !c.arrived {
+		if !c.arrived || c.mayComeTwice() {
 			c.arrived = true
 			receiver.(*hostedNode).network.receive(n.life.Number, c)
 		}
