@@ -60,6 +60,9 @@ func (n *node) changeFor(action string, id uint64) (*raftpb.ConfChangeV2, error)
 	if n.hasChanged(action, id) {
 		return nil, nil
 	}
+	if id == n.storage.id && !n.leaderLeaves {
+		return nil, fmt.Errorf("%w: the leader must hand over first", errRefused)
+	}
 	if err := n.objection(changeTypes[action], id); err != nil {
 		return nil, err
 	}

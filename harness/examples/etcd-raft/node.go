@@ -104,7 +104,7 @@ func (n *node) run() {
 			n.confirmReads(ready.ReadStates)
 			handle(ready)
 		case message := <-n.inbox:
-			n.step(message)
+			n.stepInTurn(message)
 		case task := <-applies:
 			task()
 		case <-n.life.Done():
@@ -157,6 +157,25 @@ func (n *node) startThreads() func(raft.Ready) {
 			}
 		}
 	}
+}
+
+// stepInTurn keeps a snapshot from overtaking a change of members that still waits for the apply thread.
+func (n *node) stepInTurn(message *raftpb.Message) {
+	if n.writes == "async" && message.GetType() == raftpb.MsgSnap && n.betweenApplies(n.life, func() {}) != nil {
+		return
+	}
+	n.step(message)
+}
+
+// betweenApplies runs the task on the goroutine that applies, after all that is queued for it, and waits for that.
+func (n *node) betweenApplies(ctx context.Context, task func()) error {
+	done := make(chan struct{})
+	put(ctx, n.applies, func() {
+		task()
+		close(done)
+	})
+	_, err := awaited(ctx, done)
+	return err
 }
 
 func (n *node) work(tasks <-chan func()) {

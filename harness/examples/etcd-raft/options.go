@@ -8,11 +8,12 @@ import (
 
 // options has a flag for each variable of cluster.toml, which says what they mean.
 type options struct {
-	founding, reads, writes              string
-	overlap, forward, joint, exitRemoved bool
-	snapshotEvery                        uint64
-	mangle                               int
-	library                              raft.Config
+	founding, reads, writes   string
+	overlap, forward, joint   bool
+	leaderLeaves, exitRemoved bool
+	snapshotEvery             uint64
+	mangle                    int
+	library                   raft.Config
 }
 
 func (o *options) define(flags *flag.FlagSet) {
@@ -22,6 +23,7 @@ func (o *options) define(flags *flag.FlagSet) {
 	flags.BoolVar(&o.overlap, "overlap", true, "")
 	flags.BoolVar(&o.forward, "forward", true, "")
 	flags.BoolVar(&o.joint, "joint", false, "")
+	flags.BoolVar(&o.leaderLeaves, "leader-leaves", true, "")
 	flags.BoolVar(&o.exitRemoved, "exit-removed", false, "")
 	flags.Uint64Var(&o.snapshotEvery, "snapshot-every", 100, "")
 	flags.IntVar(&o.mangle, "mangle", 0, "")

@@ -44,13 +44,7 @@ func (n *node) execute(ctx context.Context, call command) (list string, err erro
 }
 
 func (n *node) snapshot(ctx context.Context) error {
-	done := make(chan struct{})
-	put(ctx, n.applies, func() {
-		n.withStorage(n.takeSnapshot)
-		close(done)
-	})
-	_, err := awaited(ctx, done)
-	return err
+	return n.betweenApplies(ctx, func() { n.withStorage(n.takeSnapshot) })
 }
 
 // change takes "transfer" or a key of changeTypes.
