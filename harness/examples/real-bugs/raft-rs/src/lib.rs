@@ -1,9 +1,72 @@
 //! A cluster in memory, whose messages a program delivers by hand. It uses only the public calls of raft-rs.
 
+use protobuf::Message as _;
 use raft::prelude::*;
 use raft::storage::MemStorage;
 
-pub type Node = RawNode<MemStorage>;
+pub struct Node {
+    pub raw: RawNode<MemStorage>,
+    /// The committed entries that the library has handed out.
+    unapplied: Vec<Entry>,
+    /// While this is set, they wait, as for a busy thread.
+    pub applies_late: bool,
+    /// Once this is set, no write finishes, and no message that waits for one leaves.
+    pub stores_late: bool,
+}
+
+impl Node {
+    /// Stores, sends and applies as the library's documents teach. Returns the messages and the confirmed reads.
+    fn handle_ready(&mut self) -> (Vec<Message>, Vec<ReadState>) {
+        let mut ready = self.raw.ready();
+        let (mut messages, reads) = (ready.take_messages(), ready.take_read_states());
+        let store = self.raw.store().clone();
+        if !ready.snapshot().is_empty() {
+            store.wl().apply_snapshot(ready.snapshot().clone()).unwrap();
+        }
+        store.wl().append(ready.entries()).unwrap();
+        self.unapplied.extend(ready.take_committed_entries());
+        if self.stores_late {
+            self.raw.advance_append_async(ready);
+        } else {
+            messages.extend(ready.take_persisted_messages());
+            let mut light = self.raw.advance_append(ready);
+            messages.extend(light.take_messages());
+            self.unapplied.extend(light.take_committed_entries());
+        }
+        store.wl().set_hardstate(self.raw.raft.hard_state());
+        if !self.applies_late {
+            self.apply();
+        }
+        (messages, reads)
+    }
+
+    /// Applies the entries that wait. There is no state but the members.
+    pub fn apply(&mut self) {
+        for entry in std::mem::take(&mut self.unapplied) {
+            if entry.entry_type == EntryType::EntryConfChange {
+                let change = ConfChange::parse_from_bytes(&entry.data).unwrap();
+                let members = self.raw.apply_conf_change(&change).unwrap();
+                self.raw.store().wl().set_conf_state(members);
+            }
+            self.raw.advance_apply_to(entry.index);
+        }
+    }
+
+    pub fn propose_change(&mut self, change_type: ConfChangeType, node_id: u64) {
+        let change = ConfChange {
+            change_type,
+            node_id,
+            ..ConfChange::default()
+        };
+        self.raw.propose_conf_change(Vec::new(), change).unwrap();
+    }
+
+    pub fn voters(&self) -> Vec<u64> {
+        let mut voters = self.raw.raft.prs().conf().to_conf_state().voters;
+        voters.sort_unstable();
+        voters
+    }
+}
 
 pub struct Cluster {
     nodes: Vec<Node>,
@@ -14,19 +77,24 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// The voters have the ids from 1 on, and node 1 leads.
-    pub fn new(voters: u64, config: Config) -> Self {
+    /// The voters have the default options and the ids from 1 on, and node 1 leads.
+    pub fn new(voters: u64) -> Self {
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         let start = |id| {
             let store = MemStorage::new_with_conf_state((1..=voters, []));
-            RawNode::new(&Config { id, ..config.clone() }, store, &logger).unwrap()
+            Node {
+                raw: RawNode::new(&Config::new(id), store, &logger).unwrap(),
+                unapplied: Vec::new(),
+                applies_late: false,
+                stores_late: false,
+            }
         };
         let mut cluster = Self {
             nodes: (1..=voters).map(start).collect(),
             network: Vec::new(),
             reads: Vec::new(),
         };
-        cluster.node(1).campaign().unwrap();
+        cluster.node(1).raw.campaign().unwrap();
         cluster.deliver(|_| true);
         cluster
     }
@@ -35,33 +103,32 @@ impl Cluster {
         &mut self.nodes[id as usize - 1]
     }
 
-    /// Delivers the messages that pass, and those that follow from them. The others stay in the network.
+    /// Lets all nodes work, and delivers the messages that pass. The others stay in the network.
     pub fn deliver(&mut self, passes: impl Fn(&Message) -> bool) {
         loop {
-            (1..=self.nodes.len() as u64).for_each(|id| self.handle_ready(id));
+            for node in &mut self.nodes {
+                while node.raw.has_ready() {
+                    let (messages, reads) = node.handle_ready();
+                    self.network.extend(messages);
+                    self.reads.extend(reads);
+                }
+            }
             let Some(place) = self.network.iter().position(&passes) else {
                 return;
             };
             let message = self.network.remove(place);
             // The library refuses responses from nodes that it does not know.
-            let _ = self.node(message.to).step(message);
+            let _ = self.node(message.to).raw.step(message);
         }
     }
 
-    /// Stores and sends as the library's documents teach. There is no state machine.
-    pub fn handle_ready(&mut self, id: u64) {
-        let node = &mut self.nodes[id as usize - 1];
-        while node.has_ready() {
-            let mut ready = node.ready();
-            self.network.extend(ready.take_messages());
-            self.reads.extend(ready.take_read_states());
-            node.store().wl().append(ready.entries()).unwrap();
-            if let Some(hard_state) = ready.hs() {
-                node.store().wl().set_hardstate(hard_state.clone());
+    /// Lets time pass on all nodes.
+    pub fn tick(&mut self, ticks: usize, passes: impl Fn(&Message) -> bool) {
+        for _ in 0..ticks {
+            for node in &mut self.nodes {
+                node.raw.tick();
             }
-            self.network.extend(ready.take_persisted_messages());
-            self.network.extend(node.advance(ready).take_messages());
-            node.advance_apply();
+            self.deliver(&passes);
         }
     }
 }
