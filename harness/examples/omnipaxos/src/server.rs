@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use omnipaxos::messages::Message;
+use omnipaxos::messages::sequence_paxos::PaxosMessage;
 use omnipaxos::storage::Snapshot;
 use omnipaxos::util::LogEntry;
 use omnipaxos::{ClusterConfig, OmniPaxos, ServerConfig};
@@ -19,7 +20,7 @@ struct Options {
     shares_snapshots: bool,
     snapshot_interval: usize,
     merge_deltas: bool,
-    skip_stale_syncs: bool,
+    check_syncs: bool,
     keep_promises: bool,
     rejoin: bool,
 }
@@ -52,7 +53,7 @@ impl Node for Server {
                 shares_snapshots: snapshots == "shared",
                 snapshot_interval: io.variable("snapshot_interval"),
                 merge_deltas: io.is_on("merge_deltas"),
-                skip_stale_syncs: io.is_on("skip_stale_syncs"),
+                check_syncs: io.is_on("check_syncs"),
                 keep_promises: io.is_on("keep_promises"),
                 rejoin: io.is_on("rejoin"),
             },
@@ -148,22 +149,32 @@ impl Server {
     fn receive(&mut self, packet: Packet) {
         match packet {
             Packet::TakeOver => self.paxos.try_become_leader(),
-            Packet::Library(Message::SequencePaxos(mut message)) => {
-                if self.options.skip_stale_syncs && workarounds::is_stale_sync(&message.msg, self.applied) {
-                    return;
-                }
-                let is_preparing = self.paxos.get_current_leader() == Some((self.io.id(), false));
-                if self.options.keep_promises && is_preparing && workarounds::withdraws_promise(&message.msg)
-                {
-                    return;
-                }
-                if self.options.merge_deltas {
-                    workarounds::merge_delta(&mut message.msg, &self.lists, self.applied);
-                }
-                self.paxos.handle_incoming(Message::SequencePaxos(message));
-            }
+            Packet::Library(Message::SequencePaxos(message)) => self.receive_paxos(message),
             Packet::Library(message) => self.paxos.handle_incoming(message),
         }
+    }
+
+    /// Without the workarounds, the library gets each message as it is.
+    fn receive_paxos(&mut self, mut message: PaxosMessage<Command>) {
+        let leader = self.paxos.get_current_leader();
+        if self.options.check_syncs {
+            let is_newer =
+                workarounds::is_newer_sync(&message.msg, self.paxos.get_accepted_idx(), self.decided);
+            if is_newer && leader == Some((message.from, true)) {
+                return self.paxos.reconnected(message.from);
+            }
+            if workarounds::is_stale_sync(&message.msg, self.decided) {
+                return;
+            }
+        }
+        let is_preparing = leader == Some((self.io.id(), false));
+        if self.options.keep_promises && is_preparing && workarounds::withdraws_promise(&message.msg) {
+            return;
+        }
+        if self.options.merge_deltas {
+            workarounds::merge_delta(&mut message.msg, &self.lists, self.applied);
+        }
+        self.paxos.handle_incoming(Message::SequencePaxos(message));
     }
 
     fn serve(&mut self, request: RequestId, call: Call) {

@@ -43,3 +43,12 @@ pub fn is_stale_sync(message: &PaxosMsg<Command>, decided: usize) -> bool {
 pub fn withdraws_promise(message: &PaxosMsg<Command>) -> bool {
     matches!(message, PaxosMsg::PrepareReq(_) | PaxosMsg::NotAccepted(_))
 }
+
+/// Whether it tells of entries or decisions that the follower lacks. A follower that is past its prepare phase
+/// ignores it, and would notice the gap only with the next write.
+pub fn is_newer_sync(message: &PaxosMsg<Command>, accepted: usize, decided: usize) -> bool {
+    let PaxosMsg::AcceptSync(accept) = message else {
+        return false;
+    };
+    accept.decided_idx > decided || accept.log_sync.sync_idx + accept.log_sync.suffix.len() > accepted
+}
