@@ -126,16 +126,38 @@ impl Drop for CloseOnDrop<'_> {
 /// thread gets its own, and passes it on to its runs.
 #[cfg(target_os = "linux")]
 pub(crate) fn keep_to_processor(job: usize, jobs: Option<NonZeroUsize>) {
-    use nix::sched::{CpuSet, sched_getaffinity, sched_setaffinity};
-    use nix::unistd::Pid;
+    let (all, jobs) = (processors(), jobs.or(thread::available_parallelism().ok()));
+    if jobs.is_some_and(|jobs| jobs.get() >= all.len()) {
+        keep_to(&all, job);
+    }
+}
 
-    let Ok(all) = sched_getaffinity(Pid::this()) else {
-        return;
-    };
-    let all = Vec::from_iter((0..CpuSet::count()).filter(|&number| all.is_set(number) == Ok(true)));
-    let (jobs, mut own) = (jobs.or(thread::available_parallelism().ok()), CpuSet::new());
-    if jobs.is_some_and(|jobs| jobs.get() >= all.len()) && own.set(all[job % all.len()]).is_ok() {
-        let _ = sched_setaffinity(Pid::from_raw(0), &own);
+/// The same for any number of jobs, counted from the processor that the kernel has given the thread which starts them.
+#[cfg(target_os = "linux")]
+pub(crate) fn own_processors() -> impl Fn(usize) + Sync {
+    let (all, present) = (processors(), nix::sched::sched_getcpu().ok());
+    let first = all.iter().position(|&it| Some(it) == present).unwrap_or(0);
+    move |job| keep_to(&all, first + job)
+}
+
+/// Those that this process may use.
+#[cfg(target_os = "linux")]
+fn processors() -> Vec<usize> {
+    let allowed = nix::sched::sched_getaffinity(nix::unistd::Pid::this());
+    let is_allowed = |&number: &usize| allowed.is_ok_and(|it| it.is_set(number) == Ok(true));
+    (0..nix::sched::CpuSet::count()).filter(is_allowed).collect()
+}
+
+#[cfg(target_os = "linux")]
+fn keep_to(processors: &[usize], position: usize) {
+    let mut own = nix::sched::CpuSet::new();
+    if processors
+        .iter()
+        .cycle()
+        .nth(position)
+        .is_some_and(|&it| own.set(it).is_ok())
+    {
+        let _ = nix::sched::sched_setaffinity(nix::unistd::Pid::from_raw(0), &own);
     }
 }
 

@@ -55,6 +55,9 @@ impl Case {
         match (self.signature.kind(), &*self.signature.family) {
             // The stored names of these lack their subject, which varies.
             (CheckKind::Recovery, LAGGING) => "no recovery: a replica stays behind".into(),
+            (CheckKind::Recovery, _) if !self.signature.message.is_empty() => {
+                format!("no recovery: {}", self.signature.message)
+            }
             (CheckKind::Recovery, UNAVAILABLE) => {
                 "no recovery: a node or an operation stays unavailable".into()
             }

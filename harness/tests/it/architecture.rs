@@ -48,7 +48,7 @@ const CRATES: &[(&str, &str, &[&str])] = &[
     (
         "partita-simulator",
         "servers/simulator",
-        &["partita-delta-debug", "partita-protocols"],
+        &["partita-delta-debug", "partita-generator", "partita-protocols"],
     ),
     ("partita-kernel", "kernel", &[]),
     (

@@ -30,6 +30,10 @@ const NOT_RUN: &[(&str, &str)] = &[
         "examples/dragonboat",
         "it needs a download; `raft_libraries` runs it",
     ),
+    (
+        "simulate harness/examples/",
+        "it needs a download; `raft_libraries` runs it",
+    ),
     ("examples/nats-streams", "`raft_groups` runs it"),
     ("partita serve", "it never ends; `serving` tests it"),
     ("--attach ", "it needs a cluster that runs; `attached` tests it"),

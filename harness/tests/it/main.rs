@@ -96,6 +96,7 @@ mod shards;
 mod shipped_definitions;
 mod shrinking;
 mod simulate;
+mod simulated_hosts;
 mod sql;
 mod sql_logins;
 mod storage_engines;

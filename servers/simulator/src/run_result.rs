@@ -33,6 +33,8 @@ pub struct Violation {
 impl Violation {
     /// The property that the cluster serves again after the faults.
     pub const PROGRESS: &str = "progress";
+    /// The same, for a host in which no node leads.
+    pub const LEADERSHIP: &str = "leadership";
     /// The property that each member of a host reaches the leader's position while clients rest.
     pub const CATCHING_UP: &str = "catching up";
     /// The property that nodes don't answer each other without end.

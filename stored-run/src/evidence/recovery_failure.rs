@@ -26,6 +26,9 @@ pub struct RecoveryFailure {
     pub error: Option<String>,
     /// Whether the node works, and only stays behind the others.
     pub is_behind: bool,
+    /// What tells it from other failures to serve, without what varies; empty if that is not known.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub symptom: String,
     /// The functions that the nodes don't serve, if that is the failure.
     pub functions: Vec<String>,
     /// The Raft group, if it has a name, and then the others with such a failure.
@@ -213,6 +216,7 @@ mod tests {
         let failure = RecoveryFailure {
             groups: Vec::new(),
             is_behind: false,
+            symptom: String::new(),
             functions: Vec::new(),
             nodes: vec!["n2".into()],
             what: "n2 is silent".into(),

@@ -40,10 +40,10 @@ const TABLE: &[(&[&str], Effects)] = &[
         &["one-vote", "leader-needs-quorum"],
         Only(&[LOST_ENTRY, TWO_LEADERS]),
     ),
-    // A node whose stored term has fallen goes on to answer in the later one.
+    // A node whose stored term has fallen goes on to answer in the later one, and may vote again in the earlier one.
     (
         &["rising-terms"],
-        Only(&[LOST_ENTRY, TWO_LEADERS, &["durable-first"]]),
+        Only(&[LOST_ENTRY, TWO_LEADERS, &["durable-first", "one-vote"]]),
     ),
     (
         &[

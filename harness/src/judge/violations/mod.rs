@@ -327,6 +327,7 @@ fn of_nodes(stored: &Stored<'_>, check: &Analysis) -> Vec<Violation> {
                 "no recovery",
                 &failures.first().map(|it| it.name()).unwrap_or_default(),
             );
+            it.signature.message = failures.first().map(|it| it.symptom.clone()).unwrap_or_default();
             let groups = failures
                 .iter()
                 .map(|it| it.groups.clone())

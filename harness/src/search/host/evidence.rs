@@ -210,16 +210,30 @@ pub(super) fn of_run(
 fn add_ending(evidence: &mut Evidence, violation: &Violation, run: &HostRun) {
     let (recovery, what) = (&mut evidence.recovery, violation.what.clone());
     match violation.property {
-        Violation::PROGRESS => {
-            let refusal = run.calls.iter().rev().find_map(|it| match &it.ended {
-                Some((at_us, CallOutcome::Fail(why) | CallOutcome::Info(why))) if !why.is_empty() => {
-                    (Some(at_us * 1_000) >= recovery.since).then(|| format!("{} last said: {why}", it.node))
-                }
-                _ => None,
-            });
+        Violation::PROGRESS | Violation::LEADERSHIP => {
+            let is_relevant = |it: &&Call| {
+                Some(it.began_us * 1_000) >= recovery.since
+                    && violation.node.is_none_or(|leader| leader == it.node)
+            };
+            let refusal = run
+                .calls
+                .iter()
+                .rev()
+                .filter(is_relevant)
+                .find_map(|it| match &it.ended {
+                    Some((_, CallOutcome::Fail(why) | CallOutcome::Info(why))) if !why.is_empty() => {
+                        Some((it.node, why))
+                    }
+                    _ => None,
+                });
+            let symptom = match violation.node {
+                Some(_) => "a leader does not serve",
+                None => "no node leads",
+            };
             recovery.has_read_all = false;
             recovery.failures.push(RecoveryFailure {
-                error: refusal,
+                symptom: symptom.into(),
+                error: refusal.map(|(node, why)| format!("{node} last said: {why}")),
                 ..RecoveryFailure::new(what)
             });
         }

@@ -1,7 +1,6 @@
 //! Runs many seeds of a host, counts their findings, and keeps a shrunk run of each new one.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::num::NonZeroUsize;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -16,7 +15,7 @@ use partita_stored_run::RunFile;
 use super::process::OPTIONAL_COMMANDS;
 use super::seed::{Judged, Runner};
 use super::{Hosted, shrink, store};
-use crate::os::jobs::{self, keep_to_processor};
+use crate::os::jobs;
 use crate::search::driver::{Driver, Turn};
 use crate::search::tally::{Ending, Summary, Tally};
 use crate::simulate::run_directory::RunDirectory;
@@ -79,12 +78,12 @@ impl HostSearch<'_> {
         let runners = Vec::from_iter((0..self.driver.jobs).map(|_| Mutex::new(None)));
         // A run that can't be repeated for its report must have its messages and logs at once.
         let is_fickle = AtomicBool::new(false);
-        let stored = self.scenarios.len() as u64;
+        let (stored, keep_to_processor) = (self.scenarios.len() as u64, jobs::own_processors());
         let run = |number: u64, turn: &Turn<'_>| {
             let mut runner = runners[turn.job].lock().unwrap_or_else(PoisonError::into_inner);
             let runner = runner.get_or_insert_with(|| {
                 // The host inherits that. Two processes that take turns are much faster on one processor.
-                keep_to_processor(turn.job, NonZeroUsize::new(self.driver.jobs));
+                keep_to_processor(turn.job);
                 Runner::new(self.hosted)
             });
             let traced = is_fickle.load(Relaxed);
@@ -155,6 +154,7 @@ impl HostSearch<'_> {
         case: Case,
         is_over: &dyn Fn() -> bool,
     ) -> anyhow::Result<(Case, RunDirectory)> {
+        jobs::own_processors()(0);
         let mut runner = Runner::new(self.hosted);
         let with_case = |judged: Judged| {
             let mut cases = judged.cases(self.hosted).into_iter();

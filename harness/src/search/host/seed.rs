@@ -128,7 +128,7 @@ impl<'a> Runner<'a> {
         let (evidence, record) = evidence::of_run(hosted, &scenario, &run, crash);
         let operations = evidence::operations(&run);
         let history = History::from_events(run_directory::events(&operations, &run.faults))?;
-        let trace = (!run.trace.is_empty())
+        let trace = (hosted.host.writes_trace || !run.trace.is_empty())
             .then(|| Trace::of_text(&run.trace))
             .transpose()?;
         let report = trace.as_ref().map(|it| &it.report);

@@ -64,7 +64,7 @@ pub(crate) fn write(
     );
     let events = run_directory::events(&judged.operations, &judged.run.faults);
     run_directory::write_records(&path, &judged.scenario, &recorded, &events, &diagram)?;
-    if !judged.run.trace.is_empty() {
+    if judged.record.header.writes_trace || !judged.run.trace.is_empty() {
         RunFile::Trace.write(&path, &judged.run.trace)?;
     }
     RunFile::Nodes.write(

@@ -281,6 +281,10 @@ impl<'a> Host for Piped<'a> {
                 Violation::new(Violation::NONSENSE, None, what)
             };
             let effect = Effect::parse(line).map_err(nonsense)?;
+            // How much a host still writes before it ends depends on its buffers.
+            if is_done && !matches!(effect, Effect::Log(..)) {
+                cluster.fingerprint.text(line);
+            }
             active.extend(
                 cluster
                     .apply(effect, line)
@@ -306,9 +310,6 @@ impl<'a> Host for Piped<'a> {
 impl Cluster<Piped<'_>> {
     /// Carries out an effect. Returns its node if that has sent or written. The error is what the line should have been.
     fn apply(&mut self, effect: Effect<'_>, line: &str) -> Result<Option<NodeId>, &'static str> {
-        if !matches!(effect, Effect::Log(..)) {
-            self.fingerprint.text(line);
-        }
         if let Effect::Send { from: node, .. }
         | Effect::Store { node, .. }
         | Effect::Status { node, .. }

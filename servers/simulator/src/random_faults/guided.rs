@@ -58,6 +58,10 @@ enum Kind {
     /// The node is away while the others take snapshots, and perhaps while the clients then rest.
     Laggard,
     Rest,
+    /// The node returns from a cut to a slow disk, and is stopped or killed while it stores what it has missed.
+    BadComeback,
+    /// The leader is asked, perhaps several times, to hand over to a node that it can't reach.
+    VainTransfer,
 }
 
 /// The kinds and their weights. Each run leaves out about a tenth of them.
@@ -87,7 +91,7 @@ const KINDS: [(Kind, usize); 22] = [
 ];
 
 /// The same for a user's host. Each run leaves out half of them.
-const HOST_KINDS: [(Kind, usize); 25] = [
+const HOST_KINDS: [(Kind, usize); 27] = [
     (Kind::Restart, 3),
     (Kind::RestartMajority, 2),
     (Kind::RestartAll, 2),
@@ -113,6 +117,8 @@ const HOST_KINDS: [(Kind, usize); 25] = [
     (Kind::Snapshot, 2),
     (Kind::Laggard, 2),
     (Kind::Rest, 1),
+    (Kind::BadComeback, 2),
+    (Kind::VainTransfer, 2),
 ];
 /// Those that come beside a tactic, since they don't spoil its sequence of cuts and restarts.
 const BESIDE_TACTIC: [(Kind, usize); 4] = [
@@ -316,6 +322,35 @@ impl GuidedFaults {
                 return entries;
             }
             Kind::Rest => (Fault::Rest, deposed),
+            Kind::BadComeback => {
+                let after = |delay, fault, for_us| Entry {
+                    at_us: at_us + deposed + delay,
+                    ..entry(fault, for_us)
+                };
+                let end = match random.random() {
+                    true => Fault::Stop(node),
+                    false => Fault::Crash(vec![node]),
+                };
+                return vec![
+                    entry(split(&nodes, 1, false), deposed),
+                    after(0, Fault::SlowDisk(node), election),
+                    after(random.random_range(MOMENT..election), end, long),
+                ];
+            }
+            Kind::VainTransfer => {
+                let followers = Vec::from_iter(view.members.iter().filter(|&&it| Some(it) != view.leader));
+                let (Some(leader), Some(&&away)) = (view.leader, followers.choose(random)) else {
+                    return Vec::new();
+                };
+                let mut entries = vec![entry(split(&[away, leader], 1, false), deposed)];
+                for _ in 0..random.random_range(1..=3) {
+                    entries.push(Entry {
+                        at_us: at_us + random.random_range(1..deposed),
+                        ..entry(Fault::Transfer(Some(away)), 0)
+                    });
+                }
+                return entries;
+            }
         };
         vec![entry(fault, for_us)]
     }

@@ -89,7 +89,10 @@ impl Recovery {
             _ => format!("{} lead", leaders.join(" and ")),
         };
         let what = format!("{lacking} succeeded in {}, and {leads}", self.limit_in_words());
-        Err(Violation::new(Violation::PROGRESS, None, what))
+        Err(match cluster.leader() {
+            Some(leader) => Violation::new(Violation::PROGRESS, Some(leader), what),
+            None => Violation::new(Violation::LEADERSHIP, None, what),
+        })
     }
 
     /// Whether all members have the leader's position, or nothing says that they should.
