@@ -121,7 +121,7 @@ enum Verb {
     CheckTarget(check_target::Arguments),
     /// Confirm the proof of a pass that `check --witness` wrote
     Verify(verify::Arguments),
-    /// Simulate one of the built-in protocols in one process, with clients and faults
+    /// Simulate your consensus library or a built-in protocol, with clients and faults
     Simulate(simulate::Arguments),
     /// Repeat a run with the same plan and seed
     Replay(replay::Arguments),

@@ -88,6 +88,7 @@ fn effect(fault: &Fault) -> FaultEffect {
         Fault::RemoveMember(_) => "removed from the cluster",
         Fault::Transfer(_) => "asked to take over the leadership",
         Fault::Snapshot(_) => "told to take a snapshot",
+        Fault::Echo(_) => "given its last messages again",
         Fault::Stop(_) => "stopped",
         Fault::AddLearner(_) => "added as a learner",
         Fault::Demote(_) => "made a learner",

@@ -244,7 +244,13 @@ impl Case {
 
     fn few_steps(&self) -> impl Iterator<Item = String> {
         let is_short = self.is_sql() || self.steps.len() <= STEPS_MAX && self.repeats();
-        self.steps.iter().filter(move |_| is_short).cloned()
+        // The first step of a simulated run gives its size.
+        let count = if is_short {
+            usize::MAX
+        } else {
+            usize::from(self.is_simulated)
+        };
+        self.steps.iter().take(count).cloned()
     }
 }
 

@@ -164,14 +164,29 @@ fn neither_a_crash_nor_a_wrong_step_in_every_seed_hides_another_finding() {
 }
 
 #[test]
-fn a_replica_that_only_a_write_would_wake_and_a_cluster_that_stays_down_are_findings() {
+fn each_way_not_to_recover_is_a_finding_of_its_own() {
     let Some(sample) = Sample::new() else { return };
     let sends = "if length < len(self.log):";
     sample.edit("node.py", sends, "if length == len(self.log) - 1:");
     let found = sample.simulate(1, "--seeds 4 --shrink-time 0s");
     assert_eq!(symptoms(&found), ["recovery, lagging-replica"]);
     sample.edit("node.py", "if length == len(self.log) - 1:", sends);
-    sample.at_request(&["return self.io.answer(request, 'fail', 'closed for good')"]);
+    let waits = "request, self.held = getattr(self, 'held', None), (request, call, arguments)";
+    sample.at_request(&[
+        waits,
+        "if request is None: return",
+        "request, call, arguments = request",
+    ]);
+    let found = sample.simulate(1, "--seeds 2 --shrink-time 0s");
+    assert_eq!(
+        symptoms(&found),
+        ["recovery, unavailable, a lone append is not answered"]
+    );
+    sample.edit(
+        "node.py",
+        waits,
+        "return self.io.answer(request, 'fail', 'closed for good')",
+    );
     let found = sample.simulate(1, "--seeds 2 --shrink-time 0s");
     assert_eq!(
         symptoms(&found),

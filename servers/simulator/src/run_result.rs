@@ -35,6 +35,8 @@ impl Violation {
     pub const PROGRESS: &str = "progress";
     /// The same, for a host in which no node leads.
     pub const LEADERSHIP: &str = "leadership";
+    /// The property that a host's leader answers an append although no other request follows.
+    pub const LONE_APPEND: &str = "lone append";
     /// The property that each member of a host reaches the leader's position while clients rest.
     pub const CATCHING_UP: &str = "catching up";
     /// The property that nodes don't answer each other without end.

@@ -82,6 +82,8 @@ pub enum Fault {
     Duplicate(u8),
     /// So many percent of the messages come late.
     Reorder(u8),
+    /// The last messages that a node of a host has got reach it again, in their order, even if it is cut off by now.
+    Echo(NodeId),
     /// The clients send nothing.
     Rest,
     /// Shuts a node of a host down cleanly. It restarts when the fault ends.
@@ -138,6 +140,7 @@ impl Fault {
             Fault::Loss(_) => "loss",
             Fault::Duplicate(_) => "duplicate",
             Fault::Reorder(_) => "reorder",
+            Fault::Echo(_) => "echo",
             Fault::Rest => "rest",
             Fault::Stop(_) => "stop",
             Fault::AddLearner(_) => "add-learner",
@@ -149,6 +152,7 @@ impl Fault {
     pub fn family(&self) -> &'static str {
         match self {
             Fault::CrashAtSync(_) => "kill",
+            Fault::Echo(_) => "duplicate",
             Fault::AddMember(_) | Fault::RemoveMember(_) | Fault::AddLearner(_) => "membership",
             _ => self.name(),
         }
@@ -176,6 +180,7 @@ impl Fault {
             | Fault::AddMember(node)
             | Fault::RemoveMember(node)
             | Fault::Transfer(Some(node))
+            | Fault::Echo(node)
             | Fault::Stop(node)
             | Fault::AddLearner(node)
             | Fault::Demote(node)

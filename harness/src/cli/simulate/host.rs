@@ -208,10 +208,11 @@ impl Outcome<'_> {
         text += if text.is_empty() { "" } else { "\n" };
         text += &format!("{verdict}: {reason}\n");
         text += &format!(
-            "  {:.0} s of cluster time in {:.1} s, with {} and {:.0} elections in a CPU second\n",
+            "  {:.0} s of cluster time took {:.1} s, and had {} and {}: {:.0} elections in a CPU second\n",
             totals.virtual_us as f64 / 1e6,
             totals.tally.wall.as_secs_f64(),
             counted(totals.faults.values().sum(), "fault"),
+            counted(totals.elections, "election"),
             totals.elections as f64 / self.processor_seconds,
         );
         text.extend(self.findings.excused().map(|it| format!("  excused: {it}\n")));

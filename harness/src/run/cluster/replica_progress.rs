@@ -180,6 +180,7 @@ impl ReplicaProgress {
                 nodes: vec![node.name.clone()],
                 what: format!("{} {}", node.name, if leads { LEADS_BEHIND } else { LAGS }),
                 is_behind: true,
+                symptom: String::new(),
                 functions: Vec::new(),
                 groups: Vec::new(),
                 since: node.advanced,

@@ -237,6 +237,10 @@ fn add_ending(evidence: &mut Evidence, violation: &Violation, run: &HostRun) {
                 ..RecoveryFailure::new(what)
             });
         }
+        Violation::LONE_APPEND => recovery.failures.push(RecoveryFailure {
+            symptom: "a lone append is not answered".into(),
+            ..RecoveryFailure::new(what)
+        }),
         Violation::CATCHING_UP => recovery.failures.push(RecoveryFailure {
             nodes: violation.node.iter().map(ToString::to_string).collect(),
             is_behind: true,

@@ -179,7 +179,13 @@ impl HostSearch<'_> {
                 let small = shrink::shrink(&mut runner, &first.scenario, &case.signature, is_over);
                 let small = runner.replay(&small, true).ok().and_then(with_case);
                 small.map_or(whole, |(case, judged)| {
-                    let (steps, was_shrunk) = (shrink::steps(&judged.scenario), true);
+                    let (mut steps, was_shrunk) = (shrink::steps(&judged.scenario), true);
+                    if is_over() {
+                        steps = vec![format!(
+                            "{}; the time for shrinking ran out, and `partita shrink RUN` goes on",
+                            steps[0]
+                        )];
+                    }
                     (
                         Case {
                             steps,

@@ -30,7 +30,7 @@ impl Hunt {
     /// The most urgent first. A plan that the definition no longer allows is left out.
     pub(super) fn replays(&self) -> Replays {
         let cases = &self.dir.corpus.cases;
-        let mut order = Vec::from_iter(0..cases.len());
+        let mut order = Vec::from_iter((0..cases.len()).filter(|&at| !cases[at].is_simulated));
         order.sort_by_key(|&at| {
             (
                 cases[at].known.is_some(),

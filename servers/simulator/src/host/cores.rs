@@ -102,7 +102,10 @@ impl<P: Protocol> Host for Cores<P> {
     }
 
     fn allows(&self, fault: &Fault) -> bool {
-        !matches!(fault, Fault::Stop(_) | Fault::AddLearner(_) | Fault::Demote(_))
+        !matches!(
+            fault,
+            Fault::Echo(_) | Fault::Stop(_) | Fault::AddLearner(_) | Fault::Demote(_)
+        )
     }
 
     fn start(cluster: &mut Cluster<Self>, id: NodeId) -> Result<(), Violation> {

@@ -64,6 +64,9 @@ pub(crate) trait Host: Sized {
     /// Asks a running node to shut down.
     fn stop(_cluster: &mut Cluster<Self>, _id: NodeId) {}
 
+    /// Gives a running node its last messages again.
+    fn echo(_cluster: &mut Cluster<Self>, _id: NodeId) {}
+
     /// Gives a node that is down an empty disk.
     fn replace_disk(_node: &mut Self::Node) {}
 

@@ -3,7 +3,7 @@
 //! A round trip costs more than most steps. So commands are collected for up to a millisecond of simulated time, and ticks until the
 //! next. Their effects then come that much later, as those of a slower node would.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write as _;
 
 use partita_protocols::store::{self, Operation, Value};
@@ -21,6 +21,9 @@ use crate::trace::{EventKind, shortened};
 
 /// How long a node that has ended as designed stays down.
 const RESTART_DELAY: Time = 2 * TICK;
+
+/// So many messages come again in an echo: those of several heartbeats.
+const ECHOED: usize = 40;
 
 /// The connection to a host.
 pub trait Pipe {
@@ -82,6 +85,8 @@ pub(crate) struct PipedNode {
     members: Members,
     /// The writes of which the node has not been told, and whether each is durable.
     writes: BTreeMap<u64, bool>,
+    /// The last messages that it has got.
+    received: VecDeque<u64>,
 }
 
 /// A node has ended as designed.
@@ -211,7 +216,13 @@ impl<'a> Host for Piped<'a> {
         match step {
             Step::Tick if !host.has_ticks => return Ok(()),
             Step::Tick => drop(writeln!(host.commands, "tick {}", number(&id))),
-            Step::Receive { message, .. } => host.command(now, format_args!("deliver {message}")),
+            Step::Receive { message, .. } => {
+                if let Some(received) = cluster.nodes.get_mut(&id).map(|it| &mut it.hosted.received) {
+                    received.drain(..received.len().saturating_sub(ECHOED - 1));
+                    received.push_back(message);
+                }
+                host.command(now, format_args!("deliver {message}"));
+            }
             Step::Stored(WriteId(write)) => {
                 if let Some(node) = cluster.nodes.get_mut(&id) {
                     node.hosted.writes.remove(&write);
@@ -256,6 +267,12 @@ impl<'a> Host for Piped<'a> {
 
     fn stop(cluster: &mut Cluster<Self>, id: NodeId) {
         (cluster.host).command(cluster.now, format_args!("stop {}", number(&id)));
+    }
+
+    fn echo(cluster: &mut Cluster<Self>, id: NodeId) {
+        for message in cluster.nodes.get(&id).iter().flat_map(|it| &it.hosted.received) {
+            (cluster.host).command(cluster.now, format_args!("deliver {message}"));
+        }
     }
 
     fn due(&self) -> Option<Time> {

@@ -62,6 +62,8 @@ enum Kind {
     BadComeback,
     /// The leader is asked, perhaps several times, to hand over to a node that it can't reach.
     VainTransfer,
+    /// The leader is cut off, and later gets its last messages again.
+    EchoingLeader,
 }
 
 /// The kinds and their weights. Each run leaves out about a tenth of them.
@@ -91,7 +93,7 @@ const KINDS: [(Kind, usize); 22] = [
 ];
 
 /// The same for a user's host. Each run leaves out half of them.
-const HOST_KINDS: [(Kind, usize); 27] = [
+const HOST_KINDS: [(Kind, usize); 28] = [
     (Kind::Restart, 3),
     (Kind::RestartMajority, 2),
     (Kind::RestartAll, 2),
@@ -119,6 +121,7 @@ const HOST_KINDS: [(Kind, usize); 27] = [
     (Kind::Rest, 1),
     (Kind::BadComeback, 2),
     (Kind::VainTransfer, 2),
+    (Kind::EchoingLeader, 2),
 ];
 /// Those that come beside a tactic, since they don't spoil its sequence of cuts and restarts.
 const BESIDE_TACTIC: [(Kind, usize); 4] = [
@@ -202,7 +205,7 @@ impl GuidedFaults {
         };
         let at_leader = matches!(
             kind,
-            Kind::PausedLeader | Kind::TimelessLeader | Kind::FadingLeader
+            Kind::PausedLeader | Kind::TimelessLeader | Kind::FadingLeader | Kind::EchoingLeader
         ) || random.random_bool(0.3);
         let node = view.leader.filter(|_| at_leader).unwrap_or(target);
         let mut nodes = view.shuffled_after(node, random);
@@ -336,6 +339,13 @@ impl GuidedFaults {
                     after(0, Fault::SlowDisk(node), election),
                     after(random.random_range(MOMENT..election), end, long),
                 ];
+            }
+            Kind::EchoingLeader => {
+                let echo = Entry {
+                    at_us: at_us + random.random_range(election / 2..deposed),
+                    ..entry(Fault::Echo(node), 0)
+                };
+                return vec![entry(split(&nodes, 1, false), deposed), echo];
             }
             Kind::VainTransfer => {
                 let followers = Vec::from_iter(view.members.iter().filter(|&&it| Some(it) != view.leader));

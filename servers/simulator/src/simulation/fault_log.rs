@@ -140,6 +140,7 @@ impl Open {
             Fault::ClockJump { .. }
             | Fault::AddMember(_)
             | Fault::RemoveMember(_)
+            | Fault::Echo(_)
             | Fault::AddLearner(_)
             | Fault::Demote(_)
             | Fault::Transfer(_)

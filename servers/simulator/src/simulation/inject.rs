@@ -84,6 +84,13 @@ impl<H: Host> Simulation<H> {
                 self.rests += 1;
                 None
             }
+            Fault::Echo(node) => {
+                let runs = self.cluster.nodes.get(&node).is_some_and(|it| it.runs());
+                if runs {
+                    H::echo(&mut self.cluster, node);
+                }
+                unless(runs, Some("it is down or paused"))
+            }
             Fault::Stop(node) => unless(self.cluster.stop(node), Some("it is down or paused")),
             Fault::Storm => {
                 self.cluster.network.stormy = true;
@@ -164,6 +171,7 @@ impl<H: Host> Simulation<H> {
             Fault::ClockJump { .. }
             | Fault::AddMember(_)
             | Fault::RemoveMember(_)
+            | Fault::Echo(_)
             | Fault::AddLearner(_)
             | Fault::Demote(_)
             | Fault::Transfer(_)

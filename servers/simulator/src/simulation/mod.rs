@@ -18,7 +18,7 @@ pub use self::of_host::{HostRun, HostSettings, simulate_host};
 pub(crate) use self::of_protocol::simulate_with_faults;
 pub use self::of_protocol::{simulate, simulate_with};
 use self::operator::Operator;
-use self::recovery::Recovery;
+use self::recovery::{Next, Recovery};
 use self::request_delivery::Requester;
 use crate::baseline_conditions::Conditions;
 use crate::cluster::Cluster;
@@ -232,10 +232,15 @@ impl<H: Host> Simulation<H> {
             if let Some(due) = self.cluster.host.due().filter(|&due| due < fault.unwrap_or(next)) {
                 self.advance_to(due);
                 H::flush(&mut self.cluster)?;
-                if let Some(recovery) = &mut self.recovery
-                    && recovery.is_over(&self.cluster)?
+                match self
+                    .recovery
+                    .as_mut()
+                    .map(|it| it.advance(&self.cluster))
+                    .transpose()?
                 {
-                    return Ok(());
+                    Some(Next::End) => return Ok(()),
+                    Some(Next::AppendAt(leader)) => self.append_alone(leader),
+                    Some(Next::GoOn) | None => {}
                 }
             } else if let Some(due) = fault {
                 self.advance_to(due);

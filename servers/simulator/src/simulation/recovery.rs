@@ -1,8 +1,9 @@
-//! What the nodes of a user's host must achieve once the faults are healed: catch up while the clients rest, serve, and catch up again.
+//! What the nodes of a user's host must achieve once the faults are healed: catch up while the clients rest, serve, answer a lone append,
+//! and catch up again.
 //!
-//! The rest comes first, because the next write would hide a leader that leaves a follower behind.
+//! Any further write would hide a leader that leaves a follower behind, or that waits for a batch to fill.
 
-use partita_protocols::NodeId;
+use partita_protocols::{NodeId, RequestId};
 
 use crate::cluster::Cluster;
 use crate::event_queue::{MILLISECOND, Time};
@@ -19,7 +20,21 @@ enum Stage {
     Faults,
     FirstRest,
     Service,
+    /// Until the request is answered, or its node no longer leads that term.
+    LoneAppend {
+        request: Option<RequestId>,
+        leader: (NodeId, u64),
+    },
     LastRest,
+}
+
+/// What the simulation is to do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Next {
+    GoOn,
+    /// Send this node an append, and tell [`Recovery::note_lone_append`].
+    AppendAt(NodeId),
+    End,
 }
 
 #[derive(Debug)]
@@ -46,7 +61,7 @@ impl Recovery {
 
     /// Whether clients must not send now.
     pub(super) fn rests(&self, now: Time) -> bool {
-        matches!(self.stage, Stage::FirstRest | Stage::LastRest) || now < self.next_request
+        !matches!(self.stage, Stage::Faults | Stage::Service) || now < self.next_request
     }
 
     pub(super) fn note_request(&mut self, now: Time) {
@@ -55,18 +70,55 @@ impl Recovery {
         }
     }
 
-    /// Goes on to the next stage if the cluster has achieved this one. Returns whether it has achieved all.
-    pub(super) fn is_over<H: Host>(&mut self, cluster: &Cluster<H>) -> Result<bool, Violation> {
+    pub(super) fn note_lone_append(&mut self, sent: RequestId) {
+        if let Stage::LoneAppend { request, .. } = &mut self.stage {
+            *request = Some(sent);
+        }
+    }
+
+    pub(super) fn note_answer(&mut self, answered: RequestId) {
+        if let Stage::LoneAppend { request, .. } = &mut self.stage {
+            request.take_if(|it| *it == answered);
+        }
+    }
+
+    /// Goes on to the next stage if the cluster has achieved this one.
+    pub(super) fn advance<H: Host>(&mut self, cluster: &Cluster<H>) -> Result<Next, Violation> {
         let stage = self.stage;
-        let next = match stage {
+        self.stage = match stage {
             Stage::Faults if cluster.healed_at.is_some() => Stage::FirstRest,
             Stage::FirstRest if self.has_rested(cluster)? => Stage::Service,
-            Stage::Service if self.has_served(cluster)? => Stage::LastRest,
-            Stage::LastRest => return self.has_rested(cluster),
-            _ => return Ok(false),
+            Stage::Service if self.has_served(cluster)? => match cluster.leaders().max_by_key(|it| it.1) {
+                Some(leader) => Stage::LoneAppend {
+                    request: None,
+                    leader,
+                },
+                None => Stage::LastRest,
+            },
+            Stage::LoneAppend { request, leader }
+                if request.is_none()
+                    || cluster.leaders().any(|it| it.1 > leader.1)
+                    || cluster.leaders().all(|it| it != leader) =>
+            {
+                Stage::LastRest
+            }
+            Stage::LoneAppend {
+                leader: (node, _), ..
+            } if cluster.now - self.since >= self.limit => {
+                let what = format!(
+                    "{node} led for {}, and did not answer an append that came alone",
+                    self.limit_in_words()
+                );
+                return Err(Violation::new(Violation::LONE_APPEND, Some(node), what));
+            }
+            Stage::LastRest if self.has_rested(cluster)? => return Ok(Next::End),
+            _ => return Ok(Next::GoOn),
         };
-        (self.stage, self.since, self.due_position) = (next, cluster.now, 0);
-        Ok(false)
+        (self.since, self.due_position) = (cluster.now, 0);
+        Ok(match self.stage {
+            Stage::LoneAppend { leader, .. } => Next::AppendAt(leader.0),
+            _ => Next::GoOn,
+        })
     }
 
     fn has_served<H: Host>(&self, cluster: &Cluster<H>) -> Result<bool, Violation> {

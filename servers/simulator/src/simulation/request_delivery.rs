@@ -1,12 +1,13 @@
 //! Carries the requests of clients and of the operator to nodes, and the answers back.
 
-use partita_protocols::{Administration, NodeId, RequestId};
+use partita_protocols::{Administration, NodeId, Proposal, RequestId};
 
 use super::Simulation;
 use super::clients::Timeout;
 use crate::event::{Event, NodeEvent, Outcome, Request};
 use crate::event_queue::{MILLISECOND, Time};
 use crate::host::Host;
+use crate::load::ClientRequest;
 use crate::run_result::Violation;
 use crate::schedule::Turn;
 use crate::trace::{EventKind, shortened};
@@ -67,6 +68,21 @@ impl<H: Host> Simulation<H> {
         if let Some(timeout) = self.clients.start_timer(client) {
             self.after(timeout, Event::ClientTimeout(client));
         }
+    }
+
+    /// Sends a node the load's next append, for which no client waits.
+    pub(super) fn append_alone(&mut self, node: NodeId) {
+        let mut asked = std::iter::from_fn(|| self.clients.load.ask(0, self.cluster.now));
+        let Some(ClientRequest::Apply(command)) = asked.find(|it| matches!(it, ClientRequest::Apply(_)))
+        else {
+            return;
+        };
+        let request = self.new_request(Requester::Client(0));
+        self.recovery
+            .iter_mut()
+            .for_each(|it| it.note_lone_append(request));
+        let asked = Request::Apply(Proposal { request, command });
+        self.cluster.events.at(IDLE, node, NodeEvent::Request(asked));
     }
 
     /// A client's timer fires: its request times out, or the timer is set again.
@@ -164,6 +180,7 @@ impl<H: Host> Simulation<H> {
 
     /// Sends the answer to a request that has ended at its node.
     fn answer(&mut self, request: RequestId, outcome: Outcome) {
+        self.recovery.iter_mut().for_each(|it| it.note_answer(request));
         self.note(None, || EventKind::Ended {
             request: request.0,
             text: shortened(outcome.to_string()),

@@ -49,6 +49,7 @@ pub(super) fn failure(nodes: &[String], failed: &[(String, &Streak)]) -> Recover
     RecoveryFailure {
         nodes: nodes.to_vec(),
         is_behind: false,
+        symptom: String::new(),
         functions: Vec::new(),
         groups: Vec::new(),
         what: format!(
