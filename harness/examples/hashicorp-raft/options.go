@@ -16,6 +16,7 @@ type options struct {
 	preVote       bool
 	fast          bool
 	inFlight      int
+	transferTries int
 	storeMembers  bool
 	syncSnapshots bool
 	atomicVotes   bool
@@ -41,6 +42,7 @@ func defineOptions(flags *flag.FlagSet) *options {
 	flags.BoolVar(&o.preVote, "pre-vote", true, "")
 	flags.BoolVar(&o.fast, "fast", true, "")
 	flags.IntVar(&o.inFlight, "in-flight", raft.DefaultMaxRPCsInFlight, "")
+	flags.IntVar(&o.transferTries, "transfer-tries", 1, "")
 	flags.BoolVar(&o.storeMembers, "store-members", false, "")
 	flags.BoolVar(&o.syncSnapshots, "sync-snapshots", false, "")
 	flags.BoolVar(&o.atomicVotes, "atomic-votes", false, "")

@@ -129,11 +129,25 @@ func (s *server) change(action string, id raft.ServerID, address raft.ServerAddr
 	case "remove":
 		return s.node.RemoveServer(id, 0, queueTimeout).Error()
 	case "transfer":
-		return s.node.LeadershipTransferToServer(id, address).Error()
+		return s.transfer(id, address)
 	case "snapshot":
 		return s.node.Snapshot().Error()
 	}
 	return errors.New("there is no such action")
+}
+
+func (s *server) transfer(id raft.ServerID, address raft.ServerAddress) error {
+	err := s.node.LeadershipTransferToServer(id, address).Error()
+	if hadNoEffect(err) {
+		return err
+	}
+	// A later refusal says nothing about the first try, so only a success replaces its error.
+	for try := 1; try < s.options.transferTries && err != nil; try++ {
+		if s.node.LeadershipTransferToServer(id, address).Error() == nil {
+			err = nil
+		}
+	}
+	return err
 }
 
 func (s *server) members() []raft.Server {
