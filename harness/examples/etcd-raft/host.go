@@ -61,7 +61,8 @@ func (g *guest) Release() {
 }
 
 func (g *guest) Serve(request host.Request) host.Answer {
-	ctx, cancel := context.WithTimeout(g.node.life, requestTimeout)
+	// The children of one context would be cancelled in an order that differs from run to run.
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	var list string
 	var err error
