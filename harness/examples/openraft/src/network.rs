@@ -19,7 +19,7 @@ use tokio::sync::oneshot;
 use crate::log::Log;
 use crate::runtime::TICK;
 use crate::trace;
-use crate::types::{Raft, Types, decode, encode};
+use crate::types::{Raft, Types, Vote, decode, encode};
 
 type CallResult<T, E = Infallible> = Result<T, RPCError<u64, EmptyNode, RaftError<u64, E>>>;
 
@@ -143,6 +143,14 @@ pub struct Client {
 }
 
 impl Client {
+    /// The library's replication outlives its leadership, and then reads what the next leader has written. Such a
+    /// call is held here until it times out.
+    async fn check_vote(&self, vote: Vote) {
+        if self.network.checks_vote && self.network.log.vote() != Some(vote) {
+            std::future::pending().await
+        }
+    }
+
     async fn call<T, E>(&self, kind: &'static str, request: Request) -> CallResult<T, E>
     where
         T: DeserializeOwned,
@@ -170,10 +178,7 @@ impl RaftNetwork<Types> for Client {
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
     ) -> CallResult<AppendEntriesResponse<u64>> {
-        // The library's replication outlives its leadership, and then reads what the next leader has written.
-        if self.network.checks_vote && self.network.log.vote() != Some(request.vote) {
-            return std::future::pending().await;
-        }
+        self.check_vote(request.vote).await;
         trace::propose_entries(&self.network.io, self.peer, &request);
         self.call("AppendEntries", Request::Append(request)).await
     }
@@ -183,6 +188,7 @@ impl RaftNetwork<Types> for Client {
         request: InstallSnapshotRequest<Types>,
         _: RPCOption,
     ) -> CallResult<InstallSnapshotResponse<u64>, InstallSnapshotError> {
+        self.check_vote(request.vote).await;
         trace::propose_snapshot(&self.network.io, self.peer, &request);
         self.call("InstallSnapshot", Request::Snapshot(request)).await
     }
