@@ -15,6 +15,20 @@ pub struct Node {
 }
 
 impl Node {
+    fn start(id: u64, store: MemStorage) -> Self {
+        let logger = slog::Logger::root(slog::Discard, slog::o!());
+        Self {
+            raw: RawNode::new(&Config::new(id), store, &logger).unwrap(),
+            unapplied: Vec::new(),
+            applies_late: false,
+            stores_late: false,
+        }
+    }
+
+    pub fn restart(&mut self) {
+        *self = Self::start(self.raw.raft.id, self.raw.store().clone());
+    }
+
     /// Stores, sends and applies as the library's documents teach. Returns the messages and the confirmed reads.
     fn handle_ready(&mut self) -> (Vec<Message>, Vec<ReadState>) {
         let mut ready = self.raw.ready();
@@ -79,16 +93,7 @@ pub struct Cluster {
 impl Cluster {
     /// The voters have the default options and the ids from 1 on, and node 1 leads.
     pub fn new(voters: u64) -> Self {
-        let logger = slog::Logger::root(slog::Discard, slog::o!());
-        let start = |id| {
-            let store = MemStorage::new_with_conf_state((1..=voters, []));
-            Node {
-                raw: RawNode::new(&Config::new(id), store, &logger).unwrap(),
-                unapplied: Vec::new(),
-                applies_late: false,
-                stores_late: false,
-            }
-        };
+        let start = |id| Node::start(id, MemStorage::new_with_conf_state((1..=voters, [])));
         let mut cluster = Self {
             nodes: (1..=voters).map(start).collect(),
             network: Vec::new(),
