@@ -18,8 +18,9 @@ var edits = []edit{
 	// Hashes are the same in each process.
 	{"runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(scramble(uint64(i)))"},
 	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = scramble(uint64(i))"},
-	// Addresses are not, so a map with pointers as keys has the order in which they first became keys.
+	// Addresses are not, so a map with pointers or interfaces as keys has the order in which they first became keys.
 	{"internal/runtime/maps/runtime_fast64.go", assignPointer, assignPointer + "\nrankOfPointer(key)"},
+	{"internal/runtime/maps/runtime.go", assignAny, assignAny + "\nrankInterface(typ, key)"},
 	{"internal/runtime/maps/table.go", "it.clearSeq = m.clearSeq\n", "it.clearSeq = m.clearSeq\nit.orderByRank()\n"},
 	{"internal/runtime/maps/table.go", "func (it *Iter) Next() {", "func (it *Iter) Next() {\nif it.dirIdx == byRank { it.nextByRank(); return }"},
 
@@ -29,7 +30,10 @@ var edits = []edit{
 	{"runtime/proc.go", "if pp.schedtick%61 == 0 && !sched.runq.empty() {", "if gomaxprocs > 1 && pp.schedtick%61 == 0 && !sched.runq.empty() {"},
 }
 
-const assignPointer = "func runtime_mapassign_fast64ptr(typ *abi.MapType, m *Map, key unsafe.Pointer) unsafe.Pointer {"
+const (
+	assignPointer = "func runtime_mapassign_fast64ptr(typ *abi.MapType, m *Map, key unsafe.Pointer) unsafe.Pointer {"
+	assignAny     = "func runtime_mapassign(typ *abi.MapType, m *Map, key unsafe.Pointer) unsafe.Pointer {"
+)
 
 //go:embed additions/maps.go.txt
 var mapsAddition string

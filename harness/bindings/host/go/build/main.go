@@ -5,7 +5,8 @@
 // Go's runtime leaves the order of select, of equal timers and of maps to chance. This program compiles the host with a few edits of the
 // runtime, which take that order from the seed. It gives them to Go as an overlay, so the installed Go stays as it is.
 //
-// A seed may still not repeat if the library ranges over a map of more than eight keys that are interfaces or structs with pointers in them.
+// A seed may still not repeat if the library ranges over a map of more than eight keys that are structs with pointers in them, or over a
+// sync.Map with pointers as keys.
 //
 // The edits turn off preemption and the random keys of hashes in the whole program. So do not run that program in production.
 package main

@@ -54,10 +54,10 @@ func (n *node) Serve(request host.Request) host.Answer {
 
 // chance describes what each source of randomness gives.
 func chance() string {
-	var selected, timed, byText, byPointer []int
+	var selected, timed, byText, byPointer, byInterface []int
 	ready, fired := make(chan int), make(chan int)
 	close(ready)
-	texts, pointers := map[string]int{}, map[*int]int{}
+	texts, pointers, interfaces := map[string]int{}, map[*int]int{}, map[any]int{}
 	for i := range 40 {
 		select {
 		case <-ready:
@@ -66,7 +66,7 @@ func chance() string {
 			selected = append(selected, 1)
 		}
 		time.AfterFunc(0, func() { fired <- i })
-		texts[fmt.Sprint(i)], pointers[&i] = i, i
+		texts[fmt.Sprint(i)], pointers[&i], interfaces[&i] = i, i, i
 	}
 	for range 40 {
 		timed = append(timed, <-fired)
@@ -77,7 +77,10 @@ func chance() string {
 	for _, i := range pointers {
 		byPointer = append(byPointer, i)
 	}
-	return fmt.Sprint(rand.Int(), randv2.Int(), cryptorand.Text(), selected, timed, byText, byPointer)
+	for _, i := range interfaces {
+		byInterface = append(byInterface, i)
+	}
+	return fmt.Sprint(rand.Int(), randv2.Int(), cryptorand.Text(), selected, timed, byText, byPointer, byInterface)
 }
 
 func (n *node) Status() host.Status {
