@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::command::Command;
 
 #[derive(Serialize, Deserialize)]
+#[expect(clippy::large_enum_variant, reason = "nearly every packet is the large one")]
 pub enum Packet {
     Library(Message<Command>),
     /// Asks the receiver to lead. OmniPaxos has that call only for the successor itself.
