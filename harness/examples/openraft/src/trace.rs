@@ -100,10 +100,9 @@ pub fn start<'a>(
     let snapshot = meta
         .map(|meta| format!(",{}", snapshot(meta)))
         .unwrap_or_default();
-    io.trace(
-        "start",
-        format_args!(r#"{vote},{entries}{snapshot},"reports":["follow","members"]"#),
-    );
+    // A follower may apply an entry before its leader has stored the commit index, but no client sees that state.
+    let design = r#""allows":["read-up-to-date"],"reports":["follow","members"]"#;
+    io.trace("start", format_args!("{vote},{entries}{snapshot},{design}"));
 }
 
 pub fn stored_vote(io: &Io, voted: Vote) {
