@@ -19,6 +19,7 @@ func runHost() {
 
 // hostedNode is a server in the host. Its id and its address are both its name, such as "n1".
 type hostedNode struct {
+	life    *host.Life
 	server  *server
 	network *hostedNetwork
 	// This is closed once Stop has taken over the node's end.
@@ -35,7 +36,7 @@ func startHosted(life *host.Life) host.Node {
 	if life.Number <= life.Voters && !must(raft.HasExistingState(store, store, snapshots)) {
 		check(raft.BootstrapCluster(config, store, store, snapshots, network, founders(life.Voters)))
 	}
-	node := &hostedNode{startServer(options, config, store, snapshots, network), network, make(chan struct{})}
+	node := &hostedNode{life, startServer(options, config, store, snapshots, network), network, make(chan struct{})}
 	go func() {
 		if node.server.endsItself(node.stopping) {
 			life.Exit()
@@ -122,6 +123,7 @@ func (n *hostedNode) Status() host.Status {
 func (n *hostedNode) Stop() {
 	close(n.stopping)
 	n.server.stop()
+	n.life.Hold() // A process does not end at once, and its other goroutines go on meanwhile.
 }
 
 func (n *hostedNode) Release() {
