@@ -60,6 +60,8 @@ pub(crate) struct Effect {
     pub(crate) committed: Option<Position>,
     /// The vote that the event shows, as a term and a candidate.
     pub(crate) vote: Option<(u64, Name)>,
+    /// The term in which it shows the node to lead.
+    pub(crate) leads: Option<u64>,
     /// The read that it answers.
     pub(crate) read: Option<Read>,
 }

@@ -5,6 +5,7 @@ use crate::event::{Event, Kind, Name, Position, Voters};
 use crate::evidence::{ACK, Evidence, LOG, MEMBERS, PROPOSE, START};
 
 /// Every set of voters with which a node may have decided, while its log grew from the index `since` to `end`. `None` if one is unknown.
+/// The latest comes first.
 pub(crate) fn possible_voters<'a>(
     cluster: &'a Cluster,
     node: Option<&Name>,
@@ -29,9 +30,15 @@ pub(crate) fn possible_voters<'a>(
     if entries.has_applied_changes {
         return Some(all);
     }
+    // What the node has said of its voters may be older than its log's last change.
+    let said_at = node.and_then(|it| it.voters.as_ref()).map_or(0, |it| it.1);
+    let latest = entries.change_at(end)?.at;
     loop {
         let change = entries.change_at(end)?;
-        all.push(&change.voters);
+        match change.at == latest && latest.index > said_at {
+            true => all.insert(0, &change.voters),
+            false => all.push(&change.voters),
+        }
         if change.at.index <= since {
             break;
         }

@@ -3,6 +3,7 @@
 mod paxos;
 mod reading;
 mod safe_cuts;
+mod sole_voter;
 
 use super::*;
 

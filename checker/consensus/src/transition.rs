@@ -10,7 +10,7 @@ pub enum Transition {
     Candidate(u64),
     /// It has granted its vote to another.
     Voted,
-    /// It has sent its first message as the leader of this term.
+    /// It has sent its first message as the leader of this term, or as a sole voter has stored its first entry.
     Elected(u64),
     /// It has given up entries at the end of its log.
     Truncated,
@@ -24,9 +24,9 @@ pub(crate) fn of(cluster: &Cluster, event: &Event, effect: &Effect) -> Option<Tr
     match event.kind {
         Kind::Ask => event.term.map(Transition::Candidate),
         Kind::Grant => (event.to.as_ref() != Some(&event.by)).then_some(Transition::Voted),
-        Kind::Propose => {
-            let (_, line) = cluster.terms.get(&event.term?)?.leader.as_ref()?;
-            (*line == event.line).then_some(Transition::Elected(event.term?))
+        _ if let Some(term) = effect.leads => {
+            let (_, line) = cluster.terms.get(&term)?.leader.as_ref()?;
+            (*line == event.line).then_some(Transition::Elected(term))
         }
         Kind::Members => {
             let (old, _) = node.voters.as_ref()?;

@@ -7,6 +7,7 @@ use crate::disk::Disk;
 use crate::event::{Content, Entry, Event, Kind, Last, Name, Position, Protocol};
 use crate::evidence;
 use crate::node::Shown;
+use crate::quorum;
 use crate::reads::Read;
 use crate::window::{self, TERMS};
 
@@ -36,6 +37,7 @@ impl Cluster {
             commit: 0,
             committed: None,
             vote: self.vote_in(event),
+            leads: event.term_of(Kind::Propose),
             read: self.learn_of_read(event),
         };
         self.learn_voters(event);
@@ -49,6 +51,7 @@ impl Cluster {
                 self.named.extend(voters.each().cloned());
             }
         }
+        effect.leads = effect.leads.or_else(|| self.term_led_alone(event, &effect));
         self.learn_of_term(event, &effect);
         if let (Protocol::SequencePaxos, Some(disk)) = (self.protocol, &effect.disk) {
             self.learn_choices(disk, event.line);
@@ -121,6 +124,24 @@ impl Cluster {
         }
     }
 
+    /// A sole voter of Raft sends nothing. It shows that it leads by storing an entry of a term in which it has voted for itself.
+    fn term_led_alone(&self, event: &Event, effect: &Effect) -> Option<u64> {
+        let term = event.entries().last()?.term;
+        if event.kind != Kind::Stored || !self.is_raft() || term == 0 || self.leader(term).is_some() {
+            return None;
+        }
+        let vote = (term, event.by.clone());
+        let has_stood =
+            event.vote.as_ref() == Some(&vote) || self.nodes[&event.by].timely_votes.contains(&vote);
+        let (before, _) = effect.links(event).find(|it| it.1.term == term)?;
+        let before = before.filter(|_| has_stood)?;
+        let voters = quorum::possible_voters(self, Some(&event.by), before.index, before)?;
+        let is_alone = voters
+            .first()
+            .is_some_and(|it| it.are_known() && it.have_quorum(|name| *name == event.by));
+        is_alone.then_some(term)
+    }
+
     fn learn_of_term(&mut self, event: &Event, effect: &Effect) {
         let (by, line) = (&event.by, event.line);
         let raise = |indexes: &mut BTreeMap<Name, Shown<u64>>, index| match indexes.get_mut(by) {
@@ -152,6 +173,11 @@ impl Cluster {
                 None => drop(answered.insert(by.clone(), line)),
             }
         }
+        if let Some(term) = effect.leads {
+            self.led_term = self.led_term.max(term);
+            let leader = &mut self.terms.entry(term).or_default().leader;
+            leader.get_or_insert_with(|| (by.clone(), line));
+        }
         match (event.kind, event.term, event.last) {
             (Kind::Ask, Some(term), Some(last)) => {
                 let candidates = &mut self.terms.entry(term).or_default().candidates;
@@ -166,14 +192,6 @@ impl Cluster {
                         .filter(is_newer)
                         .map(|it| (by.clone(), (it, line))),
                 );
-            }
-            (Kind::Propose, Some(term), _) => {
-                self.led_term = self.led_term.max(term);
-                self.terms
-                    .entry(term)
-                    .or_default()
-                    .leader
-                    .get_or_insert_with(|| (by.clone(), line));
             }
             (Kind::Ack, Some(term), Some(last)) => {
                 raise(&mut self.terms.entry(term).or_default().acked, last.index)

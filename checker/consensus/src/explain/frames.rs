@@ -87,7 +87,16 @@ struct Process {
 }
 
 impl Process {
-    fn follow(&mut self, Happened { event, commit, .. }: &Happened, reader: &Reader) {
+    fn follow(
+        &mut self,
+        Happened {
+            event,
+            commit,
+            transition,
+            ..
+        }: &Happened,
+        reader: &Reader,
+    ) {
         if event.kind == Kind::Start || self.id != event.by {
             *self = Process {
                 id: event.by.clone(),
@@ -111,6 +120,7 @@ impl Process {
             Kind::Ask if event.term == self.term => self.role = self.role.or(Some("candidate")),
             Kind::Propose if event.term == self.term => self.role = Some("leader"),
             Kind::Ack if event.term == self.term => self.role = self.role.filter(|&it| it == "leader"),
+            Kind::Stored if matches!(transition, Some(Transition::Elected(_))) => self.role = Some("leader"),
             Kind::Commit => self.commit = Some(*commit),
             Kind::Apply => self.applied = event.entry.as_ref().map(|it| it.index),
             _ => {}

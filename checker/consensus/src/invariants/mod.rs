@@ -106,9 +106,9 @@ pub(crate) struct Step<'a> {
 }
 
 impl Step<'_> {
-    /// The term whose first message as a leader this is.
+    /// The term whose first step as a leader this is.
     fn won_term(&self) -> Option<(u64, &Term)> {
-        let number = self.event.term_of(Kind::Propose)?;
+        let number = self.effect.leads?;
         let term = self.cluster.terms.get(&number)?;
         (term.leader.as_ref()?.1 == self.event.line).then_some((number, term))
     }
