@@ -3,11 +3,13 @@
 //! Each event is taken in two halves. [`Cluster::learn`] adds its entries and votes, which can't undo anything. The invariants then see
 //! the node as it was before, and [`Cluster::finish`] updates that.
 
+mod chosen;
 mod learn;
+pub(crate) mod quorum;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::chosen::Chosen;
+use self::chosen::Chosen;
 use crate::disk::Disk;
 use crate::entries::Entries;
 use crate::event::{Content, Entry, Event, Kind, Name, Position, Protocol, Voters};

@@ -13,7 +13,6 @@
 //! | `invariants`, `group` | judge, one in each file, and for each Raft group |
 //! | `explain` | gives reports the logs after each event, and follows a write |
 
-mod chosen;
 mod cluster;
 mod disk;
 mod entries;
@@ -23,7 +22,6 @@ pub mod explain;
 mod group;
 mod invariants;
 mod node;
-mod quorum;
 mod reads;
 pub mod samples;
 mod spelling;

@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::{Cluster, Effect};
+use super::{Cluster, Effect, quorum};
 use crate::disk::Disk;
 use crate::event::{Content, Entry, Event, Kind, Last, Name, Position, Protocol};
 use crate::evidence;
 use crate::node::Shown;
-use crate::quorum;
 use crate::reads::Read;
 use crate::window::{self, TERMS};
 

@@ -3,8 +3,8 @@
 //! thesis, 2015). A sole voter has no earlier leader to fear.
 
 use super::{Breach, InPaxos, Invariant, Step};
+use crate::cluster::quorum;
 use crate::evidence::{ACK, LOG, PROPOSE, START, VOTERS, VOTES};
-use crate::quorum;
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "commit-before-change",

@@ -7,10 +7,9 @@
 use std::collections::BTreeMap;
 
 use super::{Breach, InPaxos, Invariant, Step};
-use crate::cluster::Term;
+use crate::cluster::{Term, quorum};
 use crate::event::{Event, Kind, Name, Position, Protocol};
 use crate::evidence::{ACCEPTED, ACK, APPLY, COMMITTED, LOG, MEMBERS, PROPOSE, START, VOTERS, VOTES};
-use crate::quorum;
 use crate::window::{self, ENTRIES, RUNS, TERMS};
 
 pub(crate) const INVARIANT: Invariant = Invariant {

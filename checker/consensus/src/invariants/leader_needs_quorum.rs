@@ -1,9 +1,9 @@
 //! A leader has the votes of a majority of the voters, and in joint consensus of both groups (Raft, sections 5.2 and 6).
 
 use super::{Breach, InPaxos, Invariant, Step};
+use crate::cluster::quorum;
 use crate::event::Name;
 use crate::evidence::{ASK, GRANT, MEMBERS, PROPOSE, START, VOTERS};
-use crate::quorum;
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "leader-needs-quorum",

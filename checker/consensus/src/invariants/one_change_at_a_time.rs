@@ -1,8 +1,8 @@
 //! A leader appends a change of members only when the one before it is committed (Ongaro's thesis, section 4.1).
 
 use super::{Breach, InPaxos, Invariant, Step};
+use crate::cluster::quorum;
 use crate::evidence::{ACK, LOG, PROPOSE, START, VOTERS, VOTES};
-use crate::quorum;
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "one-change-at-a-time",

@@ -3,10 +3,9 @@
 //! count only if they vote.
 
 use super::{Breach, InPaxos, Invariant, Step};
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, quorum};
 use crate::event::{Name, Voters};
 use crate::evidence::{FOLLOW, MEMBERS, PROPOSE, READ, START, UNLEASED, VOTERS};
-use crate::quorum;
 
 pub(crate) const INVARIANT: Invariant = Invariant {
     name: "read-needs-quorum",

@@ -139,7 +139,7 @@ pub(super) fn of_run(
             .reduce(|all, it| format!("{all}, {it}"))
             .map(|it| ("variables".into(), it)),
     );
-    let mut evidence = Evidence {
+    let evidence = Evidence {
         run: Identity {
             seed: scenario.seed,
             target: hosted.host.name.clone(),
@@ -180,9 +180,10 @@ pub(super) fn of_run(
         },
         ..Evidence::default()
     };
-    if let Some(violation) = &report.violation {
-        add_ending(&mut evidence, violation, run);
-    }
+    let mut evidence = match &report.violation {
+        Some(violation) => with_ending(evidence, violation, run),
+        None => evidence,
+    };
     let exit = |it: &Crash| Entry {
         time: it.time.unwrap_or_default(),
         node: it.node.clone(),
@@ -207,7 +208,7 @@ pub(super) fn of_run(
 }
 
 /// Adds what the simulator itself has noticed.
-fn add_ending(evidence: &mut Evidence, violation: &Violation, run: &HostRun) {
+fn with_ending(mut evidence: Evidence, violation: &Violation, run: &HostRun) -> Evidence {
     let (recovery, what) = (&mut evidence.recovery, violation.what.clone());
     match violation.property {
         Violation::PROGRESS | Violation::LEADERSHIP => {
@@ -255,4 +256,5 @@ fn add_ending(evidence: &mut Evidence, violation: &Violation, run: &HostRun) {
             }
         }
     }
+    evidence
 }

@@ -1,6 +1,7 @@
 //! The simulated cluster: its nodes and network, and what faults can do to them. [`node_step`] handles the events of nodes.
 
 mod clock;
+mod host;
 mod network;
 mod node;
 mod node_step;
@@ -11,13 +12,13 @@ use partita_protocols::{NodeId, Random, RequestId, Role};
 use rand::{RngExt, SeedableRng};
 
 use self::clock::Clock;
+pub(crate) use self::host::{Host, Members, Step};
 use self::network::Network;
 pub(crate) use self::node::{AtSync, Node};
 use crate::baseline_conditions::Conditions;
 use crate::event::{Event, NodeEvent, Outcome};
 use crate::event_queue::{MILLISECOND, Queue, Time};
 use crate::fingerprint::Fingerprint;
-use crate::host::{Host, Members, Step};
 use crate::random_faults::{GuidedFaults, Moments, speed_percent, stream};
 use crate::run_result::{Counts, Violation};
 use crate::trace::{EventKind, Recorder};

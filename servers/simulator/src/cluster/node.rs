@@ -2,9 +2,9 @@
 
 use partita_protocols::{Role, Status};
 
+use super::Host;
 use super::clock::Clock;
 use crate::event::NodeEvent;
-use crate::host::Host;
 
 /// What a fault does to a node during its next sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,9 +6,9 @@ use rand::RngExt;
 use super::network::Deliveries;
 use super::node::AtSync;
 use super::{Cluster, Purpose};
+use super::{Host, Step};
 use crate::event::NodeEvent;
 use crate::event_queue::{MILLISECOND, Time};
-use crate::host::{Host, Step};
 use crate::run_result::Violation;
 use crate::trace::EventKind;
 

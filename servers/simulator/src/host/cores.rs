@@ -10,9 +10,8 @@ use partita_protocols::{
 use rand::{RngExt, SeedableRng};
 
 use super::core_disk::Disk;
-use super::{Host, Members, Step};
 use crate::baseline_conditions::Conditions;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Host, Members, Step};
 use crate::event::{NodeEvent, Outcome, Request};
 use crate::event_queue::{MILLISECOND, Time};
 use crate::invariants::{self, Invariant, Observed};

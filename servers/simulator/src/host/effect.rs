@@ -4,7 +4,7 @@ use std::str::FromStr;
 
 use partita_protocols::{NodeId, Role};
 
-use super::Members;
+use crate::cluster::Members;
 
 /// The number of the last node that a host may have.
 pub(crate) const NODES_MAX: usize = 9;

@@ -11,8 +11,7 @@ use partita_protocols::{Administration, Decode as _, NodeId, RequestId, Status, 
 use rand::RngExt;
 
 use super::effect::{Answer, Effect, number};
-use super::{Host, Members, Step};
-use crate::cluster::{Cluster, Purpose};
+use crate::cluster::{Cluster, Host, Members, Purpose, Step};
 use crate::event::{Event, NodeEvent, Outcome, Request};
 use crate::event_queue::{MILLISECOND, TICK, Time};
 use crate::run_result::Violation;

@@ -3,8 +3,7 @@
 
 use partita_protocols::{NodeId, Role};
 
-use crate::cluster::{Cluster, Node};
-use crate::host::Host;
+use crate::cluster::{Cluster, Host, Node};
 use crate::schedule::{Fault, Timetable};
 
 /// A fault enters a phase.

@@ -3,8 +3,7 @@
 use partita_protocols::{Administration, NodeId};
 
 use super::Simulation;
-use crate::cluster::AtSync;
-use crate::host::Host;
+use crate::cluster::{AtSync, Host};
 use crate::run_result::Violation;
 use crate::schedule::{Edge, Fault};
 use crate::trace::EventKind;

@@ -5,15 +5,18 @@
 
 use partita_protocols::{NodeId, RequestId};
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Host};
 use crate::event_queue::{MILLISECOND, Time};
-use crate::host::Host;
 use crate::run_result::Violation;
 
 /// So many appends, and so many reads, must succeed.
 const SUCCESSES: u64 = 2;
 /// Clients that are not served wait for this part of the time that they have tried, so that a stuck cluster costs few steps.
 const BACKOFF_ONE_IN: Time = 16;
+/// A stage has a flood once it has taken more steps than these, at first and for each of its milliseconds. Heartbeats and catching up take
+/// far fewer. Nodes that answer each other without end would take millions until the limit.
+const FLOOD_STEPS: u64 = 20_000;
+const FLOOD_STEPS_EACH_MILLISECOND: u64 = 20;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
@@ -43,6 +46,8 @@ pub(super) struct Recovery {
     limit: Time,
     stage: Stage,
     since: Time,
+    /// The steps of all nodes before the stage.
+    earlier_steps: u64,
     next_request: Time,
     /// The highest position of a leader in the first half of a rest. A member has had the second half to reach it.
     due_position: u64,
@@ -54,6 +59,7 @@ impl Recovery {
             limit,
             stage: Stage::Faults,
             since: 0,
+            earlier_steps: 0,
             next_request: 0,
             due_position: 0,
         }
@@ -112,13 +118,26 @@ impl Recovery {
                 return Err(Violation::new(Violation::LONE_APPEND, Some(node), what));
             }
             Stage::LastRest if self.has_rested(cluster)? => return Ok(Next::End),
-            _ => return Ok(Next::GoOn),
+            Stage::Faults => return Ok(Next::GoOn),
+            _ => return self.check_traffic(cluster).map(|()| Next::GoOn),
         };
-        (self.since, self.due_position) = (cluster.now, 0);
+        (self.since, self.earlier_steps, self.due_position) = (cluster.now, cluster.counts.steps, 0);
         Ok(match self.stage {
             Stage::LoneAppend { leader, .. } => Next::AppendAt(leader.0),
             _ => Next::GoOn,
         })
+    }
+
+    fn check_traffic<H: Host>(&self, cluster: &Cluster<H>) -> Result<(), Violation> {
+        let steps = cluster.counts.steps - self.earlier_steps;
+        let milliseconds = (cluster.now - self.since) / MILLISECOND;
+        if steps <= FLOOD_STEPS + FLOOD_STEPS_EACH_MILLISECOND * milliseconds {
+            return Ok(());
+        }
+        let what = format!(
+            "after the faults, the nodes took {steps} steps in {milliseconds} ms and did not recover: do they answer each other without end?"
+        );
+        Err(Violation::new(Violation::BOUNDED_TRAFFIC, None, what))
     }
 
     fn has_served<H: Host>(&self, cluster: &Cluster<H>) -> Result<bool, Violation> {

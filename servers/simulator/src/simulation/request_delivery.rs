@@ -4,9 +4,9 @@ use partita_protocols::{Administration, NodeId, Proposal, RequestId};
 
 use super::Simulation;
 use super::clients::Timeout;
+use crate::cluster::Host;
 use crate::event::{Event, NodeEvent, Outcome, Request};
 use crate::event_queue::{MILLISECOND, Time};
-use crate::host::Host;
 use crate::load::ClientRequest;
 use crate::run_result::Violation;
 use crate::schedule::Turn;

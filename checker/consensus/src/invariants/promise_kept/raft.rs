@@ -1,11 +1,10 @@
 //! When a node of Raft may give up entries.
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, quorum};
 use crate::disk::Disk;
 use crate::event::{Kind, Name, Position};
 use crate::evidence::{LOG, PROPOSE};
 use crate::invariants::{Breach, Step};
-use crate::quorum;
 
 /// `lost` is the first entry that the node no longer has.
 pub(super) fn check_loss(

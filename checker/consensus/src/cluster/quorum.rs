@@ -1,6 +1,6 @@
 //! Who must agree to a decision of Raft, and whether enough of them have accepted an entry.
 
-use crate::cluster::{Cluster, Term};
+use super::{Cluster, Term};
 use crate::event::{Event, Kind, Name, Position, Voters};
 use crate::evidence::{ACK, Evidence, LOG, MEMBERS, PROPOSE, START};
 

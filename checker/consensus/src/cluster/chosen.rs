@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::cluster::Cluster;
+use super::Cluster;
 use crate::disk::Disk;
 use crate::event::{Content, Name};
 use crate::window::{self, ENTRIES};

@@ -1,0 +1,81 @@
+//! A *host* holds the nodes of a cluster: their state, their messages and what their disks have. The simulator decides when anything
+//! happens to them.
+
+use partita_protocols::{NodeId, WriteId};
+
+use super::Cluster;
+use crate::event::Request;
+use crate::event_queue::Time;
+use crate::run_result::Violation;
+use crate::schedule::Fault;
+
+/// What a running node is given.
+pub(crate) enum Step<H: Host> {
+    Tick,
+    Receive {
+        from: NodeId,
+        message: H::Message,
+    },
+    /// This write is durable.
+    Stored(WriteId),
+    Request(Request),
+    Own(H::Event),
+}
+
+/// The commands of a host. It reports the effects to its cluster, by [`Cluster::send`], [`Cluster::store`], [`Cluster::observe`] and
+/// [`Cluster::outcomes`].
+pub(crate) trait Host: Sized {
+    /// What it keeps of each node.
+    type Node;
+    type Message: Clone;
+    /// What it schedules for itself.
+    type Event;
+
+    /// Whether a member that has lost its disk can come back under the same name.
+    const RECOVERS_LOST_DISKS: bool = false;
+
+    /// A node with an empty disk, which founds the cluster or else `joins` it. `None` if the options allow none.
+    fn node(&self, id: NodeId, joins: bool) -> Option<Self::Node>;
+
+    /// The members, according to a running node.
+    fn members(node: &Self::Node) -> Members;
+
+    /// Whether its nodes can take this fault.
+    fn allows(&self, fault: &Fault) -> bool;
+
+    /// Starts a node from its disk.
+    fn start(cluster: &mut Cluster<Self>, id: NodeId) -> Result<(), Violation>;
+
+    fn step(cluster: &mut Cluster<Self>, id: NodeId, step: Step<Self>) -> Result<(), Violation>;
+
+    /// A write has become durable. The host has its node told by [`Cluster::claim`].
+    fn end_write(cluster: &mut Cluster<Self>, id: NodeId, write: WriteId);
+
+    /// Ends a running node, perhaps in the middle of a write. Returns how many writes were lost.
+    fn crash(cluster: &mut Cluster<Self>, id: NodeId, tears: bool) -> usize;
+
+    /// Asks a running node to shut down.
+    fn stop(_cluster: &mut Cluster<Self>, _id: NodeId) {}
+
+    /// Gives a running node its last messages again.
+    fn echo(_cluster: &mut Cluster<Self>, _id: NodeId) {}
+
+    /// Gives a node that is down an empty disk.
+    fn replace_disk(_node: &mut Self::Node) {}
+
+    /// When it must be [flushed](Host::flush), if it collects its commands.
+    fn due(&self) -> Option<Time> {
+        None
+    }
+
+    /// Carries out the commands that it has collected.
+    fn flush(_cluster: &mut Cluster<Self>) -> Result<(), Violation> {
+        Ok(())
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Members {
+    pub(crate) voters: Vec<NodeId>,
+    pub(crate) learners: Vec<NodeId>,
+}
