@@ -200,6 +200,20 @@ fn each_way_not_to_recover_is_a_finding_of_its_own() {
 }
 
 #[test]
+fn nodes_that_answer_each_other_without_end_are_found_long_before_the_limit() {
+    let Some(sample) = Sample::new() else { return };
+    sample.edit("toy.toml", "\"2s\"", "\"1h\"");
+    let copied = "self.copied[sender] = max(self.copied[sender], message[\"length\"])";
+    let answers = "self.io.send(sender, 'Entries', {'after': 0, 'entries': []})";
+    sample.edit("node.py", copied, answers);
+    sample.edit("node.py", "self.log[length:]", "[]");
+    let found = sample.simulate(1, "--seed 0 --nodes 3 --shrink-time 0s");
+    assert!(found["cluster_seconds"].as_f64() < Some(10.0));
+    let story = found["groups"][0]["cases"][0]["story"].to_string();
+    assert!(story.contains("answer each other without end"), "{story}");
+}
+
+#[test]
 fn a_host_that_does_not_repeat_is_named_and_its_failing_run_is_kept() {
     let Some(sample) = Sample::new() else { return };
     sample.at_request(&[

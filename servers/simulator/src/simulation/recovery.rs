@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, Host};
 use crate::event_queue::{MILLISECOND, Time};
 use crate::run_result::Violation;
 
-/// So many appends, and so many reads, must succeed.
+/// So many appends must succeed, and so many reads after the first of them.
 const SUCCESSES: u64 = 2;
 /// Clients that are not served wait for this part of the time that they have tried, so that a stuck cluster costs few steps.
 const BACKOFF_ONE_IN: Time = 16;
@@ -146,12 +146,11 @@ impl Recovery {
         if has_served || cluster.now - self.since < self.limit {
             return Ok(has_served);
         }
-        let lacking = match (writes.min(SUCCESSES), reads.min(SUCCESSES)) {
-            (0, 0) => "no append and no read",
+        let lacking = match (writes, reads) {
             (0, _) => "no append",
-            (_, 0) => "no read",
-            (SUCCESSES, _) => "only one read",
-            _ => "only one append",
+            (1, _) => "only one append",
+            (_, 0) => "appends, but no later read,",
+            _ => "appends, but only one later read,",
         };
         let leaders = Vec::from_iter(cluster.leaders().map(|it| it.0.to_string()));
         let leads = match &leaders[..] {
