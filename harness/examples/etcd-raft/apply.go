@@ -86,6 +86,7 @@ func (n *node) snapshotIfDue() {
 	}
 }
 
+// takeSnapshot must run inside withStorage.
 func (n *node) takeSnapshot() {
 	// A snapshot from the leader may be stored already, and wait to be installed. A stopped Node has returned no members.
 	if n.applied <= must(n.storage.Snapshot()).GetMetadata().GetIndex() || len(n.members.GetVoters()) == 0 {
