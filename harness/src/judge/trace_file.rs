@@ -11,6 +11,8 @@ use partita_consensus::{Checker, Report, Transition, Violation};
 use partita_history::{format, printable};
 use partita_stored_run::{RunFile, Site, Traced, compression};
 
+use super::violations::causes::can_cause;
+
 /// A trace is told from a history by so many of its first lines, and bytes.
 const FIRST_LINES: usize = 20;
 pub(crate) const FIRST_BYTES: u64 = 1 << 20;
@@ -160,10 +162,17 @@ impl Trace {
                 it.invariant
             )
         };
+        let sites = Vec::from_iter(report.violations.iter().map(site));
+        // A step that an earlier violation can have caused follows that, even if it is certain. It may be of another group, though.
+        let follows = |step: &Violation| {
+            let is_earlier = |it: &Violation| it.lines.last() < step.lines.last();
+            (report.violations.iter().zip(&sites)).any(|(it, site)| {
+                site.groups.is_empty() && is_earlier(it) && can_cause(it.invariant, step.invariant)
+            })
+        };
         let sum = |count: fn(&Counts) -> Option<u64>| counts.values().filter_map(count).reduce(|a, b| a + b);
         Ok(Trace {
             name,
-            sites: report.violations.iter().map(site).collect(),
             may_mix_groups: checker.may_mix_groups(),
             traced: Traced {
                 elections: sum(|it| (it.won.len() as u64).checked_sub(1)),
@@ -172,7 +181,8 @@ impl Trace {
                     .shows_truncations()
                     .then(|| sum(|it| Some(it.truncations)).unwrap_or(0)),
             },
-            doubtful_step: checker.doubtful_steps().next().map(doubted),
+            doubtful_step: checker.doubtful_steps().find(|it| !follows(it.0)).map(doubted),
+            sites,
             slips: checker.slips().map(|it| (it.0, it.1.into())).collect(),
             writers: checker.writers().map(str::to_owned).collect(),
             report,
@@ -240,4 +250,24 @@ fn each_line(mut file: &File, mut take: impl FnMut(u64, &[u8]) -> bool) -> io::R
         }
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_doubtful_step_follows_only_an_earlier_violation_that_can_cause_it() {
+        let start = r#"{"n":1,"e":"start","term":3,"vote":[0,""],"voters":[1,2,3],"entries":[]}"#;
+        let (asks, stores) = (r#"{"n":1,"e":"ask","term":5,"last":[0,0]}"#, |term| {
+            format!(r#"{{"n":1,"e":"stored","term":{term}}}"#)
+        });
+        let is_in_doubt = |lines: &[&str]| {
+            let text = format!("{start}\n{}\n", lines.join("\n"));
+            Trace::of_text(&text).unwrap().doubtful_step.is_some()
+        };
+        assert!(is_in_doubt(&[&stores(4), asks]));
+        assert!(is_in_doubt(&[&stores(4), asks, &stores(5), &stores(4)]));
+        assert!(!is_in_doubt(&[&stores(5), &stores(4), asks]));
+    }
 }

@@ -44,7 +44,7 @@ fn names(nodes: &[NodeId]) -> Vec<String> {
     nodes.iter().map(ToString::to_string).collect()
 }
 
-/// What a fault does, beyond its name and its nodes.
+/// What a fault does, or else its nodes.
 fn details(fault: &Fault) -> String {
     match fault {
         Fault::Partition { one, other, one_way } | Fault::Hold { one, other, one_way } => {
@@ -56,7 +56,9 @@ fn details(fault: &Fault) -> String {
         Fault::Loss(percent) | Fault::Duplicate(percent) | Fault::Reorder(percent) => {
             format!("{percent} % of the messages")
         }
-        _ => String::new(),
+        Fault::Rest => "the clients send nothing".into(),
+        Fault::Storm => "many messages are lost, repeated or late".into(),
+        _ => names(fault.nodes()).join(", "),
     }
 }
 

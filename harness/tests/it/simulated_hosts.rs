@@ -159,7 +159,16 @@ fn neither_a_crash_nor_a_wrong_step_in_every_seed_hides_another_finding() {
         assert!(symptoms.contains(part), "no {part} in {symptoms}");
     }
     for finding in found["groups"].as_array().unwrap() {
-        assert_check_agrees(&sample.run_of(finding), partita(&[]));
+        let run = sample.run_of(finding);
+        assert_check_agrees(&run, partita(&[]));
+        if finding["cases"][0]["signature"]["family"] == "one-vote" {
+            let page = fs::read_to_string(run.join("report.html")).unwrap();
+            assert!(
+                page.contains(r#""invariants":[{"name":"one-vote""#),
+                "the page lacks the trace"
+            );
+            crate::pages::browse(&run.join("report.html"));
+        }
     }
 }
 

@@ -115,7 +115,7 @@ pub(super) fn lines(history: &History) -> Vec<(f64, String)> {
                 );
                 text.extend(
                     probed
-                        .filter(|_| *span == spans.main)
+                        .filter(|it| *span == spans.main && !it.value.evidence.is_empty())
                         .map(|it| format!(" ({})", it.value.evidence)),
                 );
                 (seconds(from), text)

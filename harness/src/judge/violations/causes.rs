@@ -99,7 +99,7 @@ pub(super) fn has_effects(kind: &str) -> bool {
     effects(kind).is_some()
 }
 
-pub(super) fn can_cause(cause: &str, effect: &str) -> bool {
+pub(in crate::judge) fn can_cause(cause: &str, effect: &str) -> bool {
     match effects(cause) {
         Some(Anything) => true,
         Some(Only(kinds)) => kinds.iter().any(|it| it.contains(&effect)),

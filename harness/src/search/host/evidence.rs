@@ -20,7 +20,7 @@ use crate::run::observe::crash;
 use crate::simulate::run_directory::TIME_ZERO;
 
 /// Stands for the node of a crash, if the host has named none.
-const SOME_NODE: &str = "a node";
+const SOME_NODE: &str = "the host";
 
 /// The events of the calls. Each call has the first process that is free, so one that is answered late keeps its own.
 pub(super) fn operations(run: &HostRun) -> Vec<OpEvent> {

@@ -54,7 +54,9 @@ struct Invariant {
 impl ReplicatedLog {
     /// `None` without a trace. `room` is how many bytes the operations have left.
     pub(crate) fn of(run: &Run, room: usize) -> Option<ReplicatedLog> {
-        let directory = Some(&*run.directory).filter(|it| run.plan.is_some() && !it.as_os_str().is_empty());
+        // Beside a bare history may lie the trace of anything.
+        let is_run = run.plan.is_some() || run.evidence.expected.is_simulated;
+        let directory = Some(&*run.directory).filter(|it| is_run && !it.as_os_str().is_empty());
         let trace = RunFile::Trace.find(directory?)?;
         let log = ReplicatedLog::of_trace(run, &trace, MissedWrite::of(run).as_ref(), room);
         Some(log.unwrap_or_else(|error| ReplicatedLog {
