@@ -4,6 +4,7 @@ import (
 	"flag"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -22,6 +23,7 @@ type hostedNode struct {
 	life    *host.Life
 	server  *server
 	network *hostedNetwork
+	stalls  bool
 	// This is closed once Stop has taken over the node's end.
 	stopping chan struct{}
 }
@@ -30,13 +32,13 @@ func startHosted(life *host.Life) host.Node {
 	options := optionsFrom(life.Variables)
 	config := options.raftConfig(idOf(life.Number))
 	config.Logger = newHostedLogger(life, options.stalls)
-	network := newHostedNetwork(life, options.inFlight)
+	node := &hostedNode{life: life, network: newHostedNetwork(life, options.inFlight), stalls: options.stalls, stopping: make(chan struct{})}
 	disk := host.Disk(life, newDisk)
-	store, snapshots := newHostedStore(life, disk, options.stalls), hostedSnapshots{life, disk}
+	store, snapshots := newHostedStore(life, disk, node.stallBeforeWrite), hostedSnapshots{life, disk}
 	if life.Number <= life.Voters && !must(raft.HasExistingState(store, store, snapshots)) {
-		check(raft.BootstrapCluster(config, store, store, snapshots, network, founders(life.Voters)))
+		check(raft.BootstrapCluster(config, store, store, snapshots, node.network, founders(life.Voters)))
 	}
-	node := &hostedNode{life, startServer(options, config, store, snapshots, network), network, make(chan struct{})}
+	node.server = startServer(options, config, store, snapshots, node.network)
 	go func() {
 		if node.server.endsItself(node.stopping) {
 			life.Exit()
@@ -123,7 +125,24 @@ func (n *hostedNode) Status() host.Status {
 func (n *hostedNode) Stop() {
 	close(n.stopping)
 	n.server.stop()
-	n.life.Hold() // A process does not end at once, and its other goroutines go on meanwhile.
+	if n.stalls {
+		// A process does not end at once, and its other goroutines go on meanwhile.
+		n.life.Hold()
+		time.Sleep(2 * electionTimeout)
+	}
+}
+
+// stallBeforeWrite lets other goroutines overtake a write. If a stop has begun meanwhile, that gets the time to overtake it too.
+func (n *hostedNode) stallBeforeWrite() {
+	if !n.stalls {
+		return
+	}
+	n.life.Hold()
+	select {
+	case <-n.stopping:
+		time.Sleep(electionTimeout)
+	default:
+	}
 }
 
 func (n *hostedNode) Release() {

@@ -35,7 +35,7 @@ func (d *disk) find(index uint64) (place int, found bool) {
 type hostedStore struct {
 	life    *host.Life
 	disk    *disk
-	stalls  bool
+	stall   func()
 	writing chan struct{} // This is a lock. A sync.Mutex must not be held across a write.
 	closed  bool
 }
@@ -45,14 +45,12 @@ var (
 	errClosed   = errors.New("database not open")
 )
 
-func newHostedStore(life *host.Life, disk *disk, stalls bool) *hostedStore {
-	return &hostedStore{life: life, disk: disk, stalls: stalls, writing: make(chan struct{}, 1)}
+func newHostedStore(life *host.Life, disk *disk, stall func()) *hostedStore {
+	return &hostedStore{life: life, disk: disk, stall: stall, writing: make(chan struct{}, 1)}
 }
 
 func (s *hostedStore) write(change func()) error {
-	if s.stalls {
-		s.life.Hold()
-	}
+	s.stall()
 	s.writing <- struct{}{}
 	defer func() { <-s.writing }()
 	if s.closed {
