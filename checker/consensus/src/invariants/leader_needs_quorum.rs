@@ -2,7 +2,7 @@
 
 use super::{Breach, InPaxos, Invariant, Step};
 use crate::cluster::quorum;
-use crate::event::Name;
+use crate::event::{Name, Position};
 use crate::evidence::{ASK, GRANT, MEMBERS, PROPOSE, START, VOTERS};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
@@ -16,9 +16,13 @@ fn check(step: &Step<'_>) -> Option<Breach> {
     let (&Step { cluster, event, .. }, (number, term)) = (step, step.won_term()?);
     let (possible, line, needs) = match cluster.is_raft() {
         true => {
-            let &(last, line) = term.candidates.get(&event.by)?;
+            let &(asked, line) = term.candidates.get(&event.by)?;
+            // A node that has lost the term may stand in it again with a newer log, and as a sole voter it then asks nobody.
+            let parent = cluster.entries.branches.get(&number).and_then(|it| it.parent);
+            let is_newer = |it: &Position| it.term < number && it.recency() > asked.recency();
+            let last = parent.or(event.prev).filter(is_newer).unwrap_or(asked);
             (
-                quorum::possible_voters(cluster, Some(&event.by), last.index, last)?,
+                quorum::possible_voters(cluster, Some(&event.by), asked.index.min(last.index), last)?,
                 line,
                 quorum::evidence_of_voters(cluster),
             )
