@@ -40,7 +40,7 @@ const FIRST_TIER: [&str; 2] = ["register", "change"];
 
 /// The keys that say how to start a system or to disturb it. No check reads a response through them.
 const WITHOUT_RESPONSES: &str = "format name summary folder default_variant installation requires variables variant role node attach fault \
-                                 first joining cluster run client ready";
+                                 first joining cluster run client ready host";
 
 const SCRIPT: &str = r#"
 from partita import Model, Op, Workload, serve

@@ -209,6 +209,18 @@ fn each_way_not_to_recover_is_a_finding_of_its_own() {
 }
 
 #[test]
+fn stale_reads_that_outlast_the_faults_are_not_called_lost_writes() {
+    let Some(sample) = Sample::new() else { return };
+    // Reads lack the last entry until the followers have it.
+    let read = "for key, value in self.log if key";
+    let stale =
+        "for key, value in self.log[: -1 if set(self.copied.values()) != {len(self.log)} else None] if key";
+    sample.edit("node.py", read, stale);
+    let found = sample.simulate(1, "--seeds 10 --nodes 3 --shrink-time 0s");
+    assert_eq!(symptoms(&found), ["history, stale, list"]);
+}
+
+#[test]
 fn nodes_that_answer_each_other_without_end_are_found_long_before_the_limit() {
     let Some(sample) = Sample::new() else { return };
     sample.edit("toy.toml", "\"2s\"", "\"1h\"");

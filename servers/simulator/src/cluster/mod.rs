@@ -47,6 +47,8 @@ pub(crate) struct Cluster<H: Host> {
     pub(crate) moments: Moments,
     /// When all faults were healed.
     pub(crate) healed_at: Option<Time>,
+    /// The latest beginning of a read that a user's host has answered.
+    pub(crate) read_at: Time,
     pub(crate) counts: Counts,
     pub(crate) fingerprint: Fingerprint,
     pub(crate) recorder: Recorder,
@@ -88,6 +90,7 @@ impl<H: Host> Cluster<H> {
             guided_faults: None,
             moments: Moments::default(),
             healed_at: None,
+            read_at: 0,
             counts: Counts::default(),
             fingerprint: Fingerprint::default(),
             recorder: Recorder::default(),

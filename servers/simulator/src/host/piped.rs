@@ -77,8 +77,6 @@ pub(crate) struct Piped<'a> {
     pub(crate) trace: String,
     traced_at: Option<Time>,
     pub(crate) panicked: Option<NodeId>,
-    /// When the first append after the faults succeeded. Only later reads are final, since they tell a lost write from a stale read.
-    served_at: Option<Time>,
 }
 
 #[derive(Default)]
@@ -116,7 +114,6 @@ impl<'a> Piped<'a> {
             trace: String::new(),
             traced_at: None,
             panicked: None,
-            served_at: None,
         }
     }
 
@@ -423,16 +420,14 @@ impl Cluster<Piped<'_>> {
         let call = &mut self.host.calls[call];
         let (ended, outcome) = match answer {
             Answer::Ok(result) => {
-                let began_after = |time: Option<Time>| time.is_some_and(|it| it <= call.began_us);
+                let is_calm = u64::from(self.healed_at.is_some_and(|it| it <= call.began_us));
                 let list = if call.value.is_some() {
-                    if began_after(self.healed_at) {
-                        self.counts.calm_writes += 1;
-                        self.host.served_at.get_or_insert(self.now);
-                    }
+                    self.counts.calm_writes += is_calm;
                     self.moments.see_success(call.node);
                     Vec::new()
                 } else {
-                    self.counts.calm_reads += u64::from(began_after(self.host.served_at));
+                    self.counts.calm_reads += is_calm;
+                    self.read_at = self.read_at.max(call.began_us);
                     serde_json::from_str(result).map_err(|_| "the list of a read, such as [1,2] or []")?
                 };
                 (CallOutcome::Ok(list), Outcome::Answer(store::Answer::Done))

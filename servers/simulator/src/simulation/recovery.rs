@@ -1,5 +1,5 @@
 //! What the nodes of a user's host must achieve once the faults are healed: catch up while the clients rest, serve, answer a lone append,
-//! and catch up again.
+//! catch up again, and answer a final read.
 //!
 //! Any further write would hide a leader that leaves a follower behind, or that waits for a batch to fill.
 
@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, Host};
 use crate::event_queue::{MILLISECOND, Time};
 use crate::run_result::Violation;
 
-/// So many appends must succeed, and so many reads after the first of them.
+/// So many appends, and so many reads, must succeed.
 const SUCCESSES: u64 = 2;
 /// Clients that are not served wait for this part of the time that they have tried, so that a stuck cluster costs few steps.
 const BACKOFF_ONE_IN: Time = 16;
@@ -29,6 +29,8 @@ enum Stage {
         leader: (NodeId, u64),
     },
     LastRest,
+    /// An earlier read may be stale, since leases and old leaders outlast the faults. Only this one shows that a write is lost.
+    FinalRead,
 }
 
 /// What the simulation is to do.
@@ -67,11 +69,11 @@ impl Recovery {
 
     /// Whether clients must not send now.
     pub(super) fn rests(&self, now: Time) -> bool {
-        !matches!(self.stage, Stage::Faults | Stage::Service) || now < self.next_request
+        !matches!(self.stage, Stage::Faults | Stage::Service | Stage::FinalRead) || now < self.next_request
     }
 
     pub(super) fn note_request(&mut self, now: Time) {
-        if self.stage == Stage::Service {
+        if self.stage != Stage::Faults {
             self.next_request = now + (now - self.since) / BACKOFF_ONE_IN;
         }
     }
@@ -117,7 +119,11 @@ impl Recovery {
                 );
                 return Err(Violation::new(Violation::LONE_APPEND, Some(node), what));
             }
-            Stage::LastRest if self.has_rested(cluster)? => return Ok(Next::End),
+            Stage::LastRest if self.has_rested(cluster)? => Stage::FinalRead,
+            Stage::FinalRead if cluster.read_at >= self.since => return Ok(Next::End),
+            Stage::FinalRead if cluster.now - self.since >= self.limit => {
+                return Err(self.unserved("no final read", cluster));
+            }
             Stage::Faults => return Ok(Next::GoOn),
             _ => return self.check_traffic(cluster).map(|()| Next::GoOn),
         };
@@ -146,12 +152,17 @@ impl Recovery {
         if has_served || cluster.now - self.since < self.limit {
             return Ok(has_served);
         }
-        let lacking = match (writes, reads) {
+        let lacking = match (writes.min(SUCCESSES), reads.min(SUCCESSES)) {
+            (0, 0) => "no append and no read",
             (0, _) => "no append",
-            (1, _) => "only one append",
-            (_, 0) => "appends, but no later read,",
-            _ => "appends, but only one later read,",
+            (_, 0) => "no read",
+            (SUCCESSES, _) => "only one read",
+            _ => "only one append",
         };
+        Err(self.unserved(lacking, cluster))
+    }
+
+    fn unserved<H: Host>(&self, lacking: &str, cluster: &Cluster<H>) -> Violation {
         let leaders = Vec::from_iter(cluster.leaders().map(|it| it.0.to_string()));
         let leads = match &leaders[..] {
             [] => "no node leads".to_owned(),
@@ -159,10 +170,10 @@ impl Recovery {
             _ => format!("{} lead", leaders.join(" and ")),
         };
         let what = format!("{lacking} succeeded in {}, and {leads}", self.limit_in_words());
-        Err(match cluster.leader() {
+        match cluster.leader() {
             Some(leader) => Violation::new(Violation::PROGRESS, Some(leader), what),
             None => Violation::new(Violation::LEADERSHIP, None, what),
-        })
+        }
     }
 
     /// Whether all members have the leader's position, or nothing says that they should.
