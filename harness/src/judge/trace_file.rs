@@ -257,6 +257,23 @@ mod tests {
     use super::*;
 
     #[test]
+    fn rivals_contest_an_election_also_with_ballots_of_their_own() {
+        let mut counts = Counts::default();
+        let (stands, wins) = (Transition::Candidate, Transition::Elected);
+        let steps = [
+            ("a", wins(11)),
+            ("b", stands(22)),
+            ("b", stands(32)),
+            ("b", wins(32)),
+        ];
+        steps.into_iter().for_each(|it| counts.add(it));
+        assert_eq!(counts.contested, 0);
+        let steps = [("a", stands(41)), ("c", stands(43)), ("b", stands(52))];
+        steps.into_iter().for_each(|it| counts.add(it));
+        assert_eq!(counts.contested, 1);
+    }
+
+    #[test]
     fn a_doubtful_step_follows_only_an_earlier_violation_that_can_cause_it() {
         let start = r#"{"n":1,"e":"start","term":3,"vote":[0,""],"voters":[1,2,3],"entries":[]}"#;
         let (asks, stores) = (r#"{"n":1,"e":"ask","term":5,"last":[0,0]}"#, |term| {
