@@ -218,6 +218,14 @@ fn stale_reads_that_outlast_the_faults_are_not_called_lost_writes() {
     sample.edit("node.py", read, stale);
     let found = sample.simulate(1, "--seeds 10 --nodes 3 --shrink-time 0s");
     assert_eq!(symptoms(&found), ["history, stale, list"]);
+    // Followers serve an empty list for good.
+    sample.edit("node.py", stale, read);
+    sample.at_request(&[
+        "if call == 'read' and self.io.number != LEADER:",
+        "    return self.io.answer(request, 'ok', '[]')",
+    ]);
+    let found = sample.simulate(1, "--seeds 20 --nodes 3 --shrink-time 0s");
+    assert_eq!(symptoms(&found), ["history, stale, list"]);
 }
 
 #[test]

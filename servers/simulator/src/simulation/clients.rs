@@ -113,10 +113,18 @@ impl Clients {
         }
     }
 
-    /// The client's next request, and the node that it goes to.
-    pub(crate) fn next(&mut self, client: usize, request: RequestId, now: Time) -> Option<(NodeId, Request)> {
+    /// The client's next request, and the node that it goes to. That is its own choice, unless one is `given`.
+    pub(crate) fn next(
+        &mut self,
+        client: usize,
+        request: RequestId,
+        given: Option<NodeId>,
+        now: Time,
+    ) -> Option<(NodeId, Request)> {
         let asked = self.load.ask(client, now)?;
-        if self.random.random_bool(self.behaviour.stray) {
+        if let Some(node) = given {
+            self.clients[client].target = node;
+        } else if self.random.random_bool(self.behaviour.stray) {
             // Occasionally a client asks a node that nobody else does, such as a deposed leader.
             self.clients[client].target = self.any_node();
         }

@@ -72,6 +72,11 @@ impl Recovery {
         !matches!(self.stage, Stage::Faults | Stage::Service | Stage::FinalRead) || now < self.next_request
     }
 
+    /// Whether clients must ask the latest leader. A removed one may serve stale reads for good.
+    pub(super) fn is_final(&self) -> bool {
+        self.stage == Stage::FinalRead
+    }
+
     pub(super) fn note_request(&mut self, now: Time) {
         if self.stage != Stage::Faults {
             self.next_request = now + (now - self.since) / BACKOFF_ONE_IN;

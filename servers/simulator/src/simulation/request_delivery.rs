@@ -4,6 +4,7 @@ use partita_protocols::{Administration, NodeId, Proposal, RequestId};
 
 use super::Simulation;
 use super::clients::Timeout;
+use super::recovery::Recovery;
 use crate::cluster::Host;
 use crate::event::{Event, NodeEvent, Outcome, Request};
 use crate::event_queue::{MILLISECOND, Time};
@@ -50,7 +51,9 @@ impl<H: Host> Simulation<H> {
         let leaders = || self.cluster.leaders().map(|it| it.0).collect();
         self.clients.find_leader(client, leaders);
         let request = self.new_request(Requester::Client(client));
-        let Some((node, asked)) = self.clients.next(client, request, self.cluster.now) else {
+        let is_final = self.recovery.as_ref().is_some_and(Recovery::is_final);
+        let given = is_final.then(|| self.cluster.leader()).flatten();
+        let Some((node, asked)) = self.clients.next(client, request, given, now) else {
             self.after(IDLE, Event::ClientNext(client));
             return;
         };
