@@ -367,8 +367,13 @@ fn the_commands_in_the_reports_of_findings_give_plans() {
                 continue;
             }
             let text = std::fs::read_to_string(&report).unwrap().replace("\\\n", " ");
-            let has_program =
-                text.contains(" main(") || text.contains("```python") || text.contains("```sql");
+            let word_after = |start: &str| text.split_once(start)?.1.split_whitespace().next();
+            let beside = (word_after("--bin ").map(|it| format!("src/bin/{it}.rs")))
+                .or(word_after("go run ./").map(|it| format!("{it}/main.go")));
+            let has_program = beside.is_some_and(|it| folder.join(it).is_file())
+                || [" main(", "```python", "```sql"]
+                    .iter()
+                    .any(|it| text.contains(it));
             let hunt = text.split_once("partita hunt ").filter(|_| !has_program);
             let Some((_, command)) = text.split_once("partita run ").or(hunt) else {
                 assert!(

@@ -339,14 +339,15 @@ fn a_run_that_is_interrupted_while_its_nodes_start_leaves_none() {
     let _turn = turn();
     let runs = Folder::new();
     let directory = runs.path().display().to_string();
-    let slow = script(runs.path(), "slow", "#!/bin/sh\nsleep 1000\n");
+    let slow = script(
+        runs.path(),
+        "slow",
+        "#!/bin/sh\necho >>\"$0.started\"\nsleep 1000\n",
+    );
     let child = start(runs.path(), &["--binary", &slow]);
-    let deadline = Instant::now() + partita_skip::wait_limit();
-    // Three nodes, and the controller.
-    while processes_with(&directory).len() < 4 {
-        assert!(Instant::now() < deadline, "nodes do not start");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    // A count of processes would include the controller's own forks, which can come before it handles signals.
+    let started = || std::fs::read(format!("{slow}.started")).map_or(0, |it| it.len());
+    crate::support::until("three nodes have started", || started() >= 3);
     signal_group(&child, Signal::SIGINT);
     let output = child.wait_with_output().unwrap();
     let text = printed(&output);
