@@ -22,7 +22,7 @@ const SEEDS: u64 = 1_000;
 /// Arguments of `simulate`.
 #[derive(clap::Args)]
 pub(in crate::cli) struct Arguments {
-    /// A built-in protocol, the path of a definition with a [host], or `maelstrom` for a node of your own
+    /// A built-in protocol, the path of a definition with a `[host]`, or `maelstrom` for a node of your own
     pub(super) protocol: String,
     /// For `maelstrom`: the program of your node
     #[arg(long, value_name = "FILE", conflicts_with_all = [
