@@ -57,6 +57,11 @@ impl Keys {
         Key { name, is_done }
     }
 
+    /// Replaces this key before its time, if it is in use.
+    pub(crate) fn replace(&mut self, key: &Value) {
+        self.in_use.retain(|it| Some(it.0) != number(key));
+    }
+
     /// Occasionally, a read of an old key. A lost write, or one that only one node has, may show much later, when that node
     /// leads.
     pub(crate) fn read_old_key(&self, rng: &mut Random) -> Option<Op> {

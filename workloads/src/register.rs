@@ -8,7 +8,7 @@ use rand::RngExt;
 
 use crate::builtin_definition::Builtin;
 use crate::key_rotation::Keys;
-use crate::settings::{KEY_COUNT, Parameters};
+use crate::settings::{KEY_COUNT, Parameters, READ_PERCENT};
 
 /// Every write has a unique value, so a read identifies the write that it saw.
 pub(crate) const REGISTER: Builtin = Builtin {
@@ -18,7 +18,7 @@ pub(crate) const REGISTER: Builtin = Builtin {
     functions: None,
     model: "cas-register",
     remembers: false,
-    settings: &[KEY_COUNT],
+    settings: &[READ_PERCENT, KEY_COUNT],
     generator: |parameters| Box::new(Operations::new(true, parameters)),
 };
 
@@ -52,15 +52,14 @@ pub(crate) const PREFIX: char = 'r';
 pub(crate) const KEYS: usize = 5;
 /// Operations on one register before the next takes its place: long enough to outlive most faults.
 const OPS_PER_KEY: u32 = 600;
-/// The percentage of reads, for a client that also writes,
+/// The percentage of reads, for a client that also writes. Writes and compare-and-sets share the rest equally.
 const READS: u32 = 10;
-/// and of writes; the rest are compare-and-sets.
-const WRITES: u32 = 45;
 /// The share of compare-and-sets that guess the value, if there are few values.
 const GUESSES: f64 = 0.25;
 
 struct Operations {
     compares: bool,
+    read_percent: u32,
     keys: Keys,
     /// How many different values there are, unless all are unique.
     values: Option<i64>,
@@ -73,6 +72,7 @@ impl Operations {
     fn new(compares: bool, parameters: &Parameters) -> Self {
         Operations {
             compares,
+            read_percent: parameters.read_percent.unwrap_or(READS),
             keys: Keys::new(PREFIX, KEYS, OPS_PER_KEY, parameters),
             values: None,
             last_value: 0,
@@ -100,9 +100,9 @@ impl Generator for Operations {
         }
         let key = key.name;
         let die = rng.random_range(0..100);
-        let (f, value) = if client.only_reads() || die < READS {
+        let (f, value) = if client.only_reads() || die < self.read_percent {
             ("read", Value::Null)
-        } else if !self.compares || die < READS + WRITES {
+        } else if !self.compares || die < self.read_percent.midpoint(100) {
             ("write", self.value(rng))
         } else {
             let mut from = self.seen.get(&key).cloned().unwrap_or_default();

@@ -81,6 +81,10 @@ impl Specification for List {
         class.action == READ
     }
 
+    fn may_see(&self, state: &Value, class: &OpClass) -> bool {
+        class.action == READ && items_of(&class.result).starts_with(items_of(state))
+    }
+
     fn can_be_wrong(&self, class: &OpClass) -> bool {
         class.action == READ
     }

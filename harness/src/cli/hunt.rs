@@ -46,7 +46,7 @@ use crate::triage::known;
 /// Arguments of `hunt`: the options of `run` that choose the system, and how long to hunt.
 #[derive(clap::Args)]
 #[command(mut_arg("nemesis", |arg| arg.default_value(FAULTS)))]
-#[command(mut_arg("time_limit_ms", |arg| arg.default_value(format!("{RUN_SECONDS}s")).hide_default_value(false).help("How long clients work in each run")))]
+#[command(mut_arg("time_limit_ms", |arg| arg.default_value(format!("{RUN_SECONDS}s")).hide_default_value(false).help("How long clients work in each run. By default, a hunt of a few minutes on a cluster takes less")))]
 #[command(mut_arg("workload", |arg| arg.help("What clients do (see `partita list workloads`), or the path of a script [default: workloads that fit the target take turns]")))]
 #[command(mut_arg("nodes", |arg| arg.help("Number of nodes [default: varies from run to run if the target allows it, mostly 3 or 5]")))]
 #[command(mut_arg("concurrency", |arg| arg.help("Number of concurrent clients [default: varies from run to run]")))]
@@ -432,6 +432,7 @@ fn manner(arguments: &Arguments, stored: Manner) -> Manner {
             .contains("time")
             .then(|| ms(arguments.time))
             .or(stored.time_budget_ms),
+        has_time_limit: arguments.given.0.contains("time_limit_ms") || stored.has_time_limit,
     }
 }
 

@@ -140,6 +140,15 @@ impl Plan {
         Clock::of(self, self.target)
     }
 
+    /// Whether calls may outlast the operation timeout. A control has no fault to outlast, and a message that Partita has dropped
+    /// gets no answer. In virtual time, a call must not move the requests that come after it.
+    pub(crate) fn awaits_late_answers(&self) -> bool {
+        self.load() == Load::Clients
+            && !self.is_control
+            && !self.virtual_time
+            && !self.target.facts().relays_messages
+    }
+
     pub(crate) fn has_test_cases(&self) -> bool {
         self.load() == Load::TestCases
     }

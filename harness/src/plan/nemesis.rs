@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context, anyhow, bail};
 use partita_generator::faults::{self, FIRST_MS, FaultKind, PlannedFault};
 use partita_generator::possible_fault::FaultRole;
+use partita_generator::reaction;
 use partita_nemesis::fault::{self, Fault, SETS, Set};
 use partita_nemesis::sandbox::{NetworkChoice, NetworkKind};
 use partita_targets::{Capability, Target};
@@ -81,6 +82,14 @@ pub(super) fn draw(plan: &Plan, constraints: &Constraints<'_>) -> anyhow::Result
     for fault in &mut faults {
         fault.at_ms = FIRST_MS + (fault.at_ms - FIRST_MS) * interval / DRAWN_INTERVAL_MS;
         fault.for_ms = fault.for_ms * interval / DRAWN_INTERVAL_MS;
+    }
+    // Our own servers answer reads whatever writes they hold.
+    if !constraints.target.facts().is_ours && !plan.virtual_time {
+        let cuts =
+            |name: &str| fault::find(name).is_some_and(|it| fault::roles(it).contains(&FaultRole::Cut));
+        let cuts_off_leader =
+            |it: &&mut PlannedFault| cuts(&it.fault) && fault::hits_leader(&it.fault, &it.shape);
+        reaction::keep_writes_from_leader(faults.iter_mut().filter(cuts_off_leader), plan.seed);
     }
     Ok(Drawn { faults, left_out })
 }

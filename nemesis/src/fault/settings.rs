@@ -4,6 +4,7 @@ use std::fmt;
 
 use partita_generator::milestone::Milestone;
 use partita_generator::possible_fault::{FROM_START, FUNCTIONS, FaultRole};
+use partita_generator::reaction::Reaction;
 use partita_generator::settings::{Settings, Value};
 
 use super::{Failpoint, Fault};
@@ -84,7 +85,7 @@ pub(crate) fn named_group(fault: &dyn Fault, settings: &Settings) -> Option<Stri
     name.filter(|_| fault.facts().settings.iter().all(|it| it.name != GROUP))
 }
 
-/// Every fault has these two, since the schedule does the waiting.
+/// Every fault has these three, since the schedule does the waiting, and the clients make the load.
 const MILESTONE: Setting = Setting {
     name: Milestone::SETTING,
     summary: "the moment of another fault that it waits for",
@@ -94,6 +95,11 @@ const COUNTS_FROM: Setting = Setting {
     name: FROM_START.0,
     summary: "from when its length counts",
     allowed: Allowed::Word(&["probe", FROM_START.1]),
+};
+const LOAD: Setting = Setting {
+    name: Reaction::SETTING,
+    summary: "what the clients do meanwhile",
+    allowed: Allowed::Word(&Reaction::NAMES),
 };
 
 /// Checks settings for a fault. The error says what is wrong, and what is allowed.
@@ -127,7 +133,7 @@ pub fn check(fault: &dyn Fault, settings: &Settings) -> Result<(), String> {
         }
         let Some(setting) = known
             .iter()
-            .chain([&MILESTONE, &COUNTS_FROM])
+            .chain([&MILESTONE, &COUNTS_FROM, &LOAD])
             .find(|setting| setting.name == set)
         else {
             let names: Vec<&str> = known.iter().map(|setting| setting.name).collect();

@@ -31,6 +31,12 @@ pub trait Client: Send {
     /// From now on, each operation goes to the client's own node, and to another only if that node names it. The check of
     /// recovery asks for this, because a client that tries other nodes by itself hides one that no longer serves.
     fn disable_failover(&mut self) {}
+
+    /// Asks the client to wait this long for an answer that comes after its timeout, and returns whether it will. Only one
+    /// that gets such answers anyway, over a connection that it shares, has a reason to.
+    fn await_late_answers(&mut self, _limit: Duration) -> bool {
+        false
+    }
 }
 
 /// The options of a client.

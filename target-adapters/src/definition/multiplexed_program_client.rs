@@ -1,6 +1,6 @@
 //! One client program that serves all clients of a cluster, and answers requests in any order, by their `id`.
 //!
-//! It is not replaced after a timeout or an `info`: a late answer has an `id` that nobody waits for. If it ends, the next request
+//! It is not replaced after a timeout or an `info`: a late answer can be told from others by its `id`. If it ends, the next request
 //! starts it again, and its clients end with an `info`, because what they knew is gone.
 
 use std::collections::BTreeMap;
@@ -93,7 +93,7 @@ async fn read(stdout: ChildStdout, requests: Arc<Mutex<Requests>>) {
         if read.is_err() || line.last() != Some(&b'\n') {
             break;
         }
-        // Other lines are late answers, or what a driver has logged.
+        // Other lines are answers that nobody awaits any more, or what a driver has logged.
         let mut requests = lock(&requests);
         if let Some(waiting) = ids(&line).into_iter().find_map(|id| requests.waiting.remove(&id)) {
             let _ = waiting.send(line);
@@ -140,12 +140,18 @@ impl Running {
         Ok((id, answer))
     }
 
-    async fn ask(&self, request: &mut Json, time: Duration) -> Result<(u64, Vec<u8>), OpError> {
+    /// Gives the program this `time`, and waits for its answer up to the `limit`.
+    async fn ask(
+        &self,
+        request: &mut Json,
+        time: Duration,
+        limit: Duration,
+    ) -> Result<(u64, Vec<u8>), OpError> {
         request["timeout_ms"] = u64::try_from(time.mul_f64(TIMEOUT_SHARE).as_millis())
             .unwrap_or(u64::MAX)
             .into();
         let (id, answer) = self.send(request)?;
-        match timeout(time, answer).await {
+        match timeout(limit, answer).await {
             Ok(Ok(line)) => Ok((id, line)),
             Ok(Err(_)) => Err(OpError::Indefinite(ENDED.into())),
             Err(_) => Err(OpError::Indefinite("the client did not answer in time".into())),
@@ -158,7 +164,7 @@ impl Running {
         mut request: Json,
         time: Duration,
     ) -> Result<Result<Json, String>, OpError> {
-        let (_, line) = self.ask(&mut request, time).await?;
+        let (_, line) = self.ask(&mut request, time, time).await?;
         Ok(program_response::value(&line))
     }
 }
@@ -176,6 +182,8 @@ pub(super) struct SharedClient {
     target: DefinedTarget,
     interpreter: Interpreter,
     timeout: Duration,
+    /// How long an answer is awaited. The program may ignore its timeout.
+    limit: Duration,
     /// The members that each of its requests has.
     common: Json,
     /// The program that was asked to open it.
@@ -196,6 +204,7 @@ impl SharedClient {
             interpreter: target.interpreter(options, cluster),
             target,
             timeout: options.timeout,
+            limit: options.timeout,
             common: json!({
                 "client": name, "node": cluster[node].name, "address": cluster[node].client,
                 "object": options.object, "reads": super::client_launch::reads(options),
@@ -239,7 +248,7 @@ impl SharedClient {
         let program = program.ok_or_else(|| OpError::Indefinite(ENDED.into()))?;
         let mut asked = self.request(request.f);
         (asked["key"], asked["value"]) = (json!(request.key), json!(request.value));
-        let answer = program.ask(&mut asked, self.timeout).await;
+        let answer = program.ask(&mut asked, self.timeout, self.limit).await;
         self.target.state.exchanges.note(|| match &answer {
             Ok((_, line)) => (asked.to_string(), String::from_utf8_lossy(line).trim().to_owned()),
             Err(error) => (asked.to_string(), error.clone().into()),
@@ -266,6 +275,11 @@ impl Client for SharedClient {
     /// It may look for the leader, as drivers do.
     fn asks_its_own_node(&self) -> bool {
         false
+    }
+
+    fn await_late_answers(&mut self, limit: Duration) -> bool {
+        self.limit = limit;
+        true
     }
 }
 

@@ -10,7 +10,8 @@
 //!
 //! All other schedules of real runs are drawn here too, for the harness alone: `flip_flop` as Jepsen does, `guided_faults` while a
 //! run goes on, and `hunt` for each run. `failpoints` aims faults at crash points. `possible_fault` is what
-//! `hunt` and `failpoints` know about a fault. A `milestone` is a moment that a fault waits for.
+//! `hunt` and `failpoints` know about a fault. A `milestone` is a moment that a fault waits for,
+//! and a `reaction` is what the load does meanwhile.
 
 pub mod failpoints;
 pub mod faults;
@@ -21,6 +22,7 @@ pub mod milestone;
 pub mod operations;
 pub mod pace;
 pub mod possible_fault;
+pub mod reaction;
 pub mod settings;
 pub mod tracks;
 

@@ -92,6 +92,11 @@ impl Settings {
         self.0.is_empty()
     }
 
+    /// Gives a setting this value.
+    pub fn set(&mut self, name: &str, value: Value) {
+        self.0.insert(name.to_owned(), value);
+    }
+
     /// What is set, by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, &Value)> {
         self.0.iter().map(|(name, value)| (name.as_str(), value))

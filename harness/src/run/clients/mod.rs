@@ -1,36 +1,38 @@
-//! The clients: each worker plays one logical process after another.
+//! The clients: each [`worker`] plays one logical process after another.
 //!
-//! They take their operations from [`operation_dispatch`]. After the faults, [`resumed_load`] decides how long they go on.
+//! They take their operations from [`operation_dispatch`]. During the load, [`reactions`] to faults may hold them back, and they
+//! leave [`late_calls`] behind. After the faults, [`resumed_load`] decides how long they go on.
 //! One more makes the calls of [`maintenance`], and others send the [`probes`] of liveness, also for [`failing_keys`].
 //! For an ordered map, the history also has the node's [`restarts`].
 
 mod failing_keys;
+mod late_calls;
 pub(crate) mod maintenance;
 pub(crate) mod operation_dispatch;
 mod probe_keys;
 pub(crate) mod probes;
+mod reactions;
 pub(crate) mod restarts;
 pub(crate) mod resumed_load;
+mod worker;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use futures_util::future::join_all;
-use partita_generator::{Op, Poll, Turn};
-use partita_history::{Outcome, Value, object};
+use partita_generator::Op;
+use partita_history::Value;
 use partita_stored_run::RunFile;
-use partita_stored_run::measures::is_answer;
 use partita_target::internal::padding::Padding;
-use partita_targets::{Client, ClientOptions, ClusterTarget, Completion, Node, Request};
+use partita_targets::{Client, ClientOptions, ClusterTarget, Node, Request};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
 
+use self::late_calls::LateCalls;
 use self::operation_dispatch::Operations;
-use super::lock;
+use self::worker::Worker;
 
 /// Creates clients of one cluster.
 pub(crate) struct ClientFactory {
@@ -44,6 +46,8 @@ pub(crate) struct ClientFactory {
     pub(super) padding: Option<Padding>,
     /// Whether a client keeps to one node.
     pub(super) binds_clients: bool,
+    /// Whether the first worker of each node waits for late answers during the load.
+    pub(super) has_patient_workers: bool,
 }
 
 /// The file of a control that has, for each function, its last request and the response.
@@ -54,8 +58,21 @@ pub(super) type Calls = BTreeMap<String, (String, String)>;
 type ByProcess = BTreeMap<u64, Box<dyn Client>>;
 
 impl ClientFactory {
+    fn is_patient(&self, worker: u32) -> bool {
+        self.has_patient_workers && (worker as usize) < self.homes.len()
+    }
+
     pub(super) fn create(&self, home: usize, process: u64) -> anyhow::Result<Box<dyn Client>> {
-        let client = self.unpadded(home, &format!("client-{process}"), self.options)?;
+        self.for_worker(home, process, false)
+    }
+
+    /// A client that `is_patient` has the time for a late answer as its timeout.
+    fn for_worker(&self, home: usize, process: u64, is_patient: bool) -> anyhow::Result<Box<dyn Client>> {
+        let mut options = self.options;
+        if is_patient {
+            options.timeout = late_calls::patience(options.timeout);
+        }
+        let client = self.unpadded(home, &format!("client-{process}"), options)?;
         Ok(match self.padding {
             Some(padding) => padding.around(client),
             None => client,
@@ -79,7 +96,7 @@ impl ClientFactory {
         let mut clients = ByProcess::new();
         for number in 0..concurrency {
             let (process, home) = (u64::from(number), number as usize % self.homes.len());
-            clients.insert(process, self.create(home, process)?);
+            clients.insert(process, self.for_worker(home, process, self.is_patient(number))?);
         }
         join_all(clients.values_mut().map(|client| client.ready())).await;
         Ok(clients)
@@ -101,6 +118,21 @@ pub(crate) struct Clients {
 }
 
 impl Clients {
+    /// Lets the clients make the load, from process 0, and otherwise does as [`work`](Self::work).
+    pub(super) async fn make_load(
+        self: &Arc<Self>,
+        awaits_late_answers: bool,
+        stop: &watch::Receiver<bool>,
+    ) -> anyhow::Result<u64> {
+        let late_calls = Arc::new(LateCalls::new());
+        let next = self
+            .run_workers(0, awaits_late_answers.then_some(&late_calls), stop)
+            .await;
+        self.operations.end_reactions();
+        late_calls.end().await.context(CANNOT_RECORD)?;
+        next
+    }
+
     /// Lets the clients work until `stop` becomes true or there is nothing left to do. Processes are numbered from `first`.
     /// Returns the number after the last.
     ///
@@ -111,11 +143,29 @@ impl Clients {
         first: u64,
         stop: &watch::Receiver<bool>,
     ) -> anyhow::Result<u64> {
+        self.run_workers(first, None, stop).await
+    }
+
+    async fn run_workers(
+        self: &Arc<Self>,
+        first: u64,
+        late_calls: Option<&Arc<LateCalls>>,
+        stop: &watch::Receiver<bool>,
+    ) -> anyhow::Result<u64> {
         let count = match self.operations.polls() {
             true => self.concurrency.max(u32::try_from(self.factory.homes.len())?),
             false => self.concurrency,
         };
-        let work = |number| worker(Arc::clone(self), number, count, first, stop.clone());
+        let work = |number| {
+            let worker = Worker {
+                clients: Arc::clone(self),
+                number,
+                count,
+                next: first + u64::from(number),
+                late_calls: late_calls.cloned(),
+            };
+            worker.work(stop.clone())
+        };
         let mut workers: JoinSet<anyhow::Result<u64>> = (0..count).map(work).collect();
         let mut next = first;
         // The first that fails ends all: dropping the set aborts the others.
@@ -126,122 +176,12 @@ impl Clients {
     }
 }
 
-/// Plays process `first + number`, and after each unknown outcome the process `count` higher. In final reads that don't
-/// poll, it also plays one process for each further node that it tries.
-async fn worker(
-    clients: Arc<Clients>,
-    number: u32,
-    count: u32,
-    first: u64,
-    mut stop: watch::Receiver<bool>,
-) -> anyhow::Result<u64> {
-    let (factory, operations) = (&clients.factory, &clients.operations);
-    let cluster = Vec::from_iter(factory.homes.iter().map(|&node| &factory.nodes[node]));
-    let stays = operations.polls();
-    let tests_its_node = operations.tests_each_node();
-    // Set while the generator has nothing for this worker, which then must not use up the pace of the others.
-    let mut pause = None;
-    let mut home = number as usize % cluster.len();
-    let seat = number / u32::try_from(cluster.len())?;
-    let mut next = first + u64::from(number);
-    // Reusable processes by their node, kept because a new client may have to start or log in first.
-    let mut idle: BTreeMap<usize, (u64, Box<dyn Client>)> = BTreeMap::new();
-    loop {
-        if *stop.borrow() {
-            return Ok(next);
-        }
-        let (process, mut client) = match idle.remove(&home) {
-            Some(idle) => idle,
-            None => {
-                let process = next;
-                next += u64::from(count);
-                let ready = lock(&clients.ready).remove(&process);
-                (process, ready.map_or_else(|| factory.create(home, process), Ok)?)
-            }
-        };
-        if tests_its_node {
-            client.disable_failover();
-        }
-        let turn = async {
-            client.ready().await;
-            match pause.take() {
-                Some(pause) => tokio::time::sleep(pause).await,
-                None => match operations.next_begin(number) {
-                    // A timer takes until its next millisecond, which would hold each client below 1000 operations a second.
-                    due if due <= Instant::now() => tokio::task::yield_now().await,
-                    begin => tokio::time::sleep_until(begin).await,
-                },
-            }
-            if clients.calls.is_some() {
-                drop(clients.is_resting.subscribe().wait_for(|&it| !it).await);
-            }
-        };
-        tokio::select! {
-            biased;
-            _ = stop.wait_for(|&stop| stop) => return Ok(next),
-            () = turn => {}
-        }
-        let node = client.asks_its_own_node().then_some(cluster[home].name.as_str());
-        let turn = Turn::new(number, home, cluster.len(), Duration::ZERO);
-        let invoked = operations.invoke(partita_generator::Client { process, seat }, turn, node);
-        let op = match invoked.context(CANNOT_RECORD)? {
-            Poll::Op(op) => op,
-            Poll::Done => return Ok(next),
-            Poll::Wait(time) => {
-                pause = Some(time);
-                idle.insert(home, (process, client));
-                continue;
-            }
-        };
-        let group = Value::Str(factory.prefix.clone());
-        let key = match &op.key {
-            Some(key) => Some(prefixed(&factory.prefix, key)),
-            // A transaction names its objects in its value; see `Request::key`.
-            None => (!factory.prefix.is_empty()).then_some(Cow::Borrowed(&group)),
-        };
-        let request = Request {
-            f: op.f,
-            key: key.as_deref(),
-            value: &op.value,
-        };
-        let began = Instant::now();
-        // `stop` does not cut this short: an operation that was begun is awaited, to its end or its timeout.
-        let completion = match op.f {
-            object::CRASH => Completion::unknown(request, "the client is replaced on purpose"),
-            _ => client.perform(request).await,
-        };
-        if let Some(calls) = &clients.calls {
-            lock(calls).extend(factory.target.exchanges().pop().map(|it| (op.f.to_owned(), it)));
-        }
-        operations.note_service(process, turn, &op, &completion, began.elapsed());
-        let unknown = completion.outcome == Outcome::Info;
-        let answered = is_answer(
-            completion.outcome,
-            completion.observed.is_some(),
-            completion.error.is_some(),
-        );
-        // In the final reads, the last client with something to read must not keep asking a node that serves nobody.
-        // The only client of a control tries each node in turn.
-        let moves_on = !stays
-            && if operations.are_final() {
-                !answered
-            } else {
-                clients.calls.is_some()
-            };
-        // Only a new process may look for another node.
-        let is_stranded = factory.binds_clients && !answered && object::signature(op.f).is_read_only;
-        if let Some(key) = &op.key {
-            lock(&operations.failing_keys).note(key, answered);
-        }
-        let recorded = operations.complete(process, op, node, completion);
-        recorded.context(CANNOT_RECORD)?;
-        // After an unknown outcome the operation may still take effect, so its process must not perform another.
-        if !unknown && !is_stranded {
-            idle.insert(home, (process, client));
-        }
-        if moves_on {
-            home = (home + 1) % cluster.len();
-        }
+/// An operation as a client takes it, with its key as the history has it.
+fn request(op: &Op) -> Request<'_> {
+    Request {
+        f: op.f,
+        key: op.key.as_ref(),
+        value: &op.value,
     }
 }
 

@@ -8,7 +8,7 @@ use partita_checker::ObjectLevel;
 use partita_generator::pace::Pace;
 use partita_generator::{Client, Generator, Op, Poll, Random, Turn, UntilOk, random};
 use partita_history::ordered_map::RESTART;
-use partita_history::{EventType, OpEvent, Outcome, Value};
+use partita_history::{EventType, OpEvent, Outcome, Value, object};
 use partita_stored_run::evidence::FailedReads;
 use partita_targets::Completion;
 use partita_workloads::cold_keys::ColdKeys;
@@ -16,6 +16,8 @@ use rand::RngExt as _;
 use tokio::time::Instant;
 
 use super::failing_keys::FailingKeys;
+use super::late_calls;
+use super::reactions::{Allowed, Asker, Reactions};
 use super::restarts::{self, Restarts};
 use super::resumed_load::ResumedLoad;
 use crate::plan::Plan;
@@ -41,6 +43,7 @@ pub(crate) struct Operations {
     homes: Vec<String>,
     pub(crate) service: Arc<Mutex<ServiceRecord>>,
     pub(super) failing_keys: Mutex<FailingKeys>,
+    pub(crate) reactions: Mutex<Reactions>,
     inner: Mutex<Inner>,
 }
 
@@ -104,6 +107,7 @@ impl Operations {
             provokes_refusals: plan.is_control && plan.workload.name() == "register",
             homes: plan.home_names(),
             failing_keys: Mutex::default(),
+            reactions: Mutex::new(Reactions::new(&plan.faults)),
             inner: Mutex::new(inner),
         }
     }
@@ -116,6 +120,20 @@ impl Operations {
             None => inner.pace.next(now),
         };
         self.recorder.moment(begin)
+    }
+
+    /// What the faults in force leave this client to do.
+    pub(super) fn allowed(&self, asker: Asker<'_>) -> Allowed {
+        let reactions = lock(&self.reactions);
+        match reactions.is_empty() {
+            true => Allowed::Anything,
+            false => reactions.allowed(asker, self.recorder.now()),
+        }
+    }
+
+    /// From now on, no fault holds a client back.
+    pub(super) fn end_reactions(&self) {
+        *lock(&self.reactions) = Reactions::default();
     }
 
     /// Asks the generator what `client` is to do. If that is an operation, records that it begins now.
@@ -145,6 +163,9 @@ impl Operations {
         }
         if let Some(cold_keys) = &mut inner.cold_keys {
             cold_keys.redirect(op, client.process, turn.node, &mut inner.rng);
+        }
+        if !object::signature(op.f).is_read_only {
+            lock(&self.reactions).note_write(&self.homes[turn.node]);
         }
         let invocation = OpEvent {
             key: op.key.clone(),
@@ -192,25 +213,52 @@ impl Operations {
         node: Option<&str>,
         completion: Completion,
     ) -> io::Result<()> {
-        let (kind, reply) = (EventType::from(completion.outcome), completion.reply);
-        let completion = OpEvent {
-            key: op.key,
-            observed: completion.observed,
-            node: completion.node.or_else(|| node.map(str::to_owned)),
-            error: completion.error,
-            ..OpEvent::new(process, kind, op.f, completion.value)
+        self.record_end(ending(process, op, node, completion), Inner::record)
+    }
+
+    /// Lets the load go on without the answer to an operation, as after an unknown outcome. Only the history waits for it.
+    pub(super) fn give_up(&self, process: u64, turn: Turn, op: &Op, after: Duration) {
+        let unknown = late_calls::unanswered(op);
+        self.note_service(process, turn, op, &unknown, after);
+        if let Some(key) = &op.key {
+            lock(&self.failing_keys).note(key, false);
+        }
+        let event = OpEvent {
+            time: self.recorder.now(),
+            ..ending(process, op.clone(), None, unknown).0
         };
+        lock(&self.inner).generator.update(&event);
+    }
+
+    /// Records that an operation which was [given up](Self::give_up) ended now.
+    pub(super) fn complete_late(
+        &self,
+        process: u64,
+        op: Op,
+        node: Option<&str>,
+        completion: Completion,
+    ) -> io::Result<()> {
+        let record =
+            |inner: &mut Inner, recorder: &Recorder, event| Ok(inner.tap(recorder.operation(event)?));
+        self.record_end(ending(process, op, node, completion), record)
+    }
+
+    fn record_end(
+        &self,
+        (event, reply): (OpEvent, Option<String>),
+        record: fn(&mut Inner, &Recorder, OpEvent) -> io::Result<u64>,
+    ) -> io::Result<()> {
         let mut inner = lock(&self.inner);
         if inner
             .restarts
             .as_mut()
-            .is_some_and(|it| it.is_due(kind == EventType::Ok))
+            .is_some_and(|it| it.is_due(event.kind == EventType::Ok))
         {
             for event in restarts::events(RESTART, None, &inner.restart_argument) {
                 inner.record(&self.recorder, event)?;
             }
         }
-        let index = inner.record(&self.recorder, completion)?;
+        let index = record(&mut inner, &self.recorder, event)?;
         reply.map_or(Ok(()), |it| self.recorder.reply(index, &it))
     }
 
@@ -288,18 +336,35 @@ impl Operations {
     }
 }
 
+/// The event with which an operation ends, and the reply that it came with.
+fn ending(process: u64, op: Op, node: Option<&str>, completion: Completion) -> (OpEvent, Option<String>) {
+    let event = OpEvent {
+        key: op.key,
+        observed: completion.observed,
+        node: completion.node.or_else(|| node.map(str::to_owned)),
+        error: completion.error,
+        ..OpEvent::new(process, completion.outcome.into(), op.f, completion.value)
+    };
+    (event, completion.reply)
+}
+
 impl Inner {
     /// Returns the event's index.
     fn record(&mut self, recorder: &Recorder, event: OpEvent) -> io::Result<u64> {
         let event = recorder.operation(event)?;
-        let index = event.index;
         self.generator.update(&event);
         if let Some(failed_reads) = &mut self.failed_reads {
             failed_reads.note(&event);
         }
+        Ok(self.tap(event))
+    }
+
+    /// Sends an event to the online checker, and returns its index.
+    fn tap(&mut self, event: OpEvent) -> u64 {
+        let index = event.index;
         if let Some(tap) = &mut self.tap {
             tap.send(index, event);
         }
-        Ok(index)
+        index
     }
 }

@@ -367,6 +367,7 @@ impl LiveCluster {
             },
             padding: plan.padding(),
             binds_clients: plan.binds_clients(),
+            has_patient_workers: plan.awaits_late_answers() && !plan.faults.is_empty(),
         };
         let mut large_values = None;
         match (plan.value_size, plan.values_together()) {

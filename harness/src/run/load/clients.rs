@@ -77,8 +77,8 @@ async fn work_under_faults(
     let mut events = NodeEvents::of(run, live).context("can't follow the nodes' events")?;
     let (stop, stopped) = watch::channel(false);
     let mut work = {
-        let clients = Arc::clone(&live.clients);
-        tokio::spawn(async move { clients.work(0, &stopped).await })
+        let (clients, awaits_late_answers) = (Arc::clone(&live.clients), run.plan.awaits_late_answers());
+        tokio::spawn(async move { clients.make_load(awaits_late_answers, &stopped).await })
     };
     let maintenance = {
         let (plan, directory, stopped) = (run.plan.clone(), run.directory.clone(), stop.subscribe());
@@ -189,10 +189,11 @@ async fn work_under_faults(
     Ok((load, next))
 }
 
-/// Has the cold keys read at each node that becomes the leader, or installs a snapshot.
+/// Has the cold keys read at each node that becomes the leader, or installs a snapshot. The reactions learn of leaders, too.
 async fn follow_leaders_and_snapshots(run: &RunContext<'_>, live: &LiveCluster) {
     let mut before = vec![(false, None); run.plan.nodes.len()];
-    while run.plan.most_cold_keys().is_some() {
+    let reactions = || lock(&live.clients.operations.reactions);
+    while run.plan.most_cold_keys().is_some() || !reactions().is_empty() {
         tokio::time::sleep(Duration::from_millis(100)).await;
         for ((status, before), name) in live
             .status
@@ -203,6 +204,9 @@ async fn follow_leaders_and_snapshots(run: &RunContext<'_>, live: &LiveCluster) 
         {
             let Some(status) = status else { continue };
             let now = (status.role == "leader", status.snapshots_installed);
+            if now.0 {
+                reactions().note_leader(name);
+            }
             if now.0 && !before.0 || now.1 > before.1 {
                 live.clients.operations.read_cold_keys_at(name);
             }
@@ -251,6 +255,7 @@ fn nemesis(run: &RunContext<'_>, live: &LiveCluster) -> schedule::Nemesis {
             }
             progress.fault(recorder.now(), fault, &value);
             lock(&clients.operations.service).note_fault(&value, recorder.now());
+            lock(&clients.operations.reactions).note_fault(&value, recorder.now());
             // They have restarted, or are about to catch up.
             for node in value.nodes.iter().filter(|_| value.phase == FaultPhase::Healed) {
                 clients.operations.read_cold_keys_at(node);

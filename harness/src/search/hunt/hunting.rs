@@ -372,9 +372,9 @@ impl Hunting<'_> {
             } else {
                 budget.for_run_ms()
             };
-            let fitting = self.hunt.schedule(number, left_ms);
-            let Some((schedule, charge)) =
-                fitting.or_else(|| may_overrun.then(|| self.hunt.schedule(number, u64::MAX))?)
+            let fitting = self.hunt.schedule(number, left_ms, budget.total);
+            let Some((schedule, charge)) = fitting
+                .or_else(|| may_overrun.then(|| self.hunt.schedule(number, u64::MAX, budget.total))?)
             else {
                 return Ok(None);
             };

@@ -387,11 +387,12 @@ impl Hunt {
     }
 
     /// The schedule of the run with this number, if one is expected to end within so many milliseconds.
-    fn schedule(&mut self, number: u64, left_ms: u64) -> Option<(Schedule, Charge)> {
+    fn schedule(&mut self, number: u64, left_ms: u64, budget: Duration) -> Option<(Schedule, Charge)> {
         let corpus = &self.dir.corpus;
         let bearable = corpus.capacity.heaviest_load(self.plan.operation_timeout_ms);
         // What the user has set stays.
         let is_varied = |name| corpus.varied.contains(name);
+        let may_shorten = !corpus.manner.has_time_limit && self.plan.time_limit_ms == RUN_SECONDS * 1000;
         let earlier = EarlierRuns {
             heaviest_load: bearable.map(|(clients, rate)| {
                 let clients = if is_varied("concurrency") {
@@ -401,6 +402,8 @@ impl Hunt {
                 };
                 (clients, if is_varied("rate") { rate } else { f64::INFINITY })
             }),
+            hunt_ms: may_shorten
+                .then(|| ((self.session.work_before.seconds + budget.as_secs_f64()) * 1e3) as u64),
             ..corpus.into()
         };
         let rota = &mut self.dir.corpus.effort.rota;

@@ -143,6 +143,9 @@ pub(crate) struct Manner {
     pub(crate) jobs: Option<u16>,
     pub(crate) shrink_time_ms: Option<u64>,
     pub(crate) time_budget_ms: Option<u64>,
+    /// Whether `--time-limit` was given, which a short hunt then keeps.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_time_limit: bool,
 }
 
 /// A violation that was found.
@@ -247,6 +250,7 @@ impl From<&Corpus> for EarlierRuns {
             starved: corpus.starved,
             tried: tried.map(|(fault, shape)| (fault.into(), shape.into())).collect(),
             heaviest_load: None,
+            hunt_ms: None,
             waste: Waste {
                 breakpoints: corpus.gaps.contains_key(CheckKind::Breakpoints.name()),
                 ..corpus.effort.waste()

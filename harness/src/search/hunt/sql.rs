@@ -28,7 +28,9 @@ impl Hunt {
         keeps_going: bool,
     ) -> anyhow::Result<(Schedule, Plan)> {
         // Only the variables take turns.
-        let drawn = self.schedule(number, u64::MAX).map(|it| it.0.variables);
+        let drawn = self
+            .schedule(number, u64::MAX, Duration::MAX)
+            .map(|it| it.0.variables);
         let common = &self.plan;
         let left_ms = u64::try_from(left.as_millis()).unwrap_or(u64::MAX);
         let crashes = (0..)

@@ -38,7 +38,7 @@ const SLOW_ELECTIONS_A_LOAD: u64 = 4;
 /// In such an election, a client gives up so many operations.
 const TIMEOUTS_AN_ELECTION: u64 = 5;
 /// The slowest that the fault `clock-skew` allows.
-const CLOCK_RATE: f64 = 0.2;
+pub(super) const CLOCK_RATE: f64 = 0.2;
 /// In elections: how long a clock is slow beforehand, and how long the leader is still heard once it hears nothing. In that time it
 /// sends a heartbeat, even by its slow clock.
 const WARMING: Range<f64> = 0.3..0.5;

@@ -39,6 +39,8 @@ const HOLDS: [(&str, &str, u64); 18] = [
     ("loss", "follower", 1),
     ("slow-fsync", "leader", 1),
 ];
+/// A node comes and goes for at most so many times the usual load, but at least twice.
+const RUN_TIMES: u64 = 3;
 /// Clients must ask again after the limit, which they do only when their requests have timed out.
 const MARGIN_MS: u64 = 2_000;
 /// The greatest time that every fault takes as a setting.
@@ -92,6 +94,8 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
     } else {
         (2 * limit_ms + MARGIN_MS, 0)
     };
+    // A system with a long limit would take minutes for all of them.
+    let times = (RUN_TIMES * space.load_ms / (for_ms + back_ms).max(1)).clamp(times.min(2), times);
     let (nodes, shape) = match victim {
         // `follower` stands for a node that is not named.
         BRIDGE => (

@@ -4,6 +4,7 @@
 //!
 //! - [`strategies`]: the table of what a run can be about.
 //! - [`rota`]: how strategies share the time. `turns`: how workloads and the values of variables take turns.
+//! - `run_length`: how a short hunt gets short runs.
 //! - [`waste`]: what earlier runs have shown to be a waste of time.
 //! - [`random_schedule`]: overlapping random faults, at the times that `fault_timing` draws.
 //! - The other modules have the schedules of the strategies.
@@ -32,6 +33,7 @@ mod application_schedules;
 mod churn_schedules;
 mod consensus_schedules;
 pub mod crash_schedule;
+mod cut_offs;
 mod disk_schedules;
 mod fault_timing;
 mod fixed_first_schedule;
@@ -45,6 +47,7 @@ pub mod random_schedule;
 mod reactive;
 mod role_changes;
 pub mod rota;
+mod run_length;
 pub mod search_space;
 pub mod strategies;
 mod test_cases;

@@ -17,6 +17,7 @@ use super::waste::Waste;
 use crate::Random;
 use crate::faults::{PlannedFault, numbered, planned};
 use crate::possible_fault::{FaultRole, PossibleFault, PossibleShape, Unit};
+use crate::reaction::Reaction;
 use crate::settings::Value;
 
 /// One in this many schedules has one of the rare sizes.
@@ -25,6 +26,8 @@ const RARE_ONE_IN: u64 = 3;
 const SLOW_ONE_IN: u32 = 4;
 /// By how much. With much more, clients would get no answers that could be wrong.
 const SLOWER_MS: RangeInclusive<i64> = 3..=40;
+/// The load rests while the node comes back from one in this many absences.
+const REST_ONE_IN: u64 = 7;
 /// The shapes that a fault prefers; one entry is drawn. Half of the time it hits the leader, where most bugs show. A quarter of the
 /// time it hits all nodes, because data that a disk has lost is missed only if no other node has it.
 const AIMS: [fn(&PossibleShape) -> bool; 4] = [
@@ -51,6 +54,8 @@ pub struct EarlierRuns {
     pub election_ms: Option<u64>,
     /// Whether they have visited every known crash point, and every known error point.
     pub has_visited_all: (bool, bool),
+    /// Their time and the time that is left, if the length of runs may depend on that.
+    pub hunt_ms: Option<u64>,
 }
 
 impl EarlierRuns {
@@ -132,7 +137,13 @@ fn draw_fault(
     let is_aimed_at = *AIMS.choose(rng)?;
     let shapes = preferring(kind.shapes.iter().collect(), |shape| is_aimed_at(shape));
     let shape = *preferring(shapes, |shape| is_untried(kind, shape)).choose(rng)?;
-    Some(planned(rng, &kind.name, &shape.name, ms))
+    let mut fault = planned(rng, &kind.name, &shape.name, ms);
+    if kind.is(FaultRole::Cut) && shape.hits_leader && fault.seed.is_multiple_of(2) {
+        Reaction::Reads.to(&mut fault);
+    } else if kind.is(FaultRole::PlainAbsence) && fault.seed.is_multiple_of(REST_ONE_IN) {
+        Reaction::Rest.to(&mut fault);
+    }
+    Some(fault)
 }
 
 /// The preferred items, or all if none is.

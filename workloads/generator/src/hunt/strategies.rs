@@ -12,8 +12,9 @@ use super::turns::{Share, Turn};
 use super::waste::RARER;
 use super::{application_schedules as application, churn_schedules as churn, disk_schedules as disk};
 use super::{
-    consensus_schedules as consensus, crash_schedule, fixed_first_schedule, laggard, late_messages,
-    lingering_leader, long_faults, minority_faults, procedures, reactive, role_changes, test_cases, turns,
+    consensus_schedules as consensus, crash_schedule, cut_offs, fixed_first_schedule, laggard, late_messages,
+    lingering_leader, long_faults, minority_faults, procedures, reactive, role_changes, run_length,
+    test_cases, turns,
 };
 use crate::milestone::Milestone;
 use crate::possible_fault::FaultRole;
@@ -138,7 +139,9 @@ const STRATEGIES: &[Strategy] = {
             needs: |it| it.has(FaultRole::Rejoin) || it.has(FaultRole::Demotion),
             weight: Seconds(&[(Cluster, 12), (RandomFaults, 1)]),
             opens: false,
-            schedule: |rng, space, turn| either(role_changes::draw, consensus::members, rng, space, turn),
+            schedule: |rng, space, turn| {
+                in_turns(&[role_changes::draw, consensus::members], rng, space, turn)
+            },
         },
         // ZooKeeper serves a node from a log on disk that has a hole, where it had itself got a snapshot.
         Strategy {
@@ -220,13 +223,19 @@ const STRATEGIES: &[Strategy] = {
             schedule: churn::functions,
         },
         // `etcd-confirms-late-read` needs a retry that reaches a leader after it was deposed. Consul takes an old answer for a new one.
+        // OVSDB answers reads at a deposed leader, and commits a write again whose result a follower has not heard.
         Strategy {
             name: LATE_MESSAGES,
             needs: late_messages::is_possible,
-            weight: Seconds(&[(Cluster, 12)]),
+            weight: Seconds(&[(Cluster, 18)]),
             opens: false,
             schedule: |rng, space, turn| {
-                either(lingering_leader::draw, late_messages::draw, rng, space, turn)
+                in_turns(
+                    &[lingering_leader::draw, late_messages::draw, cut_offs::draw],
+                    rng,
+                    space,
+                    turn,
+                )
             },
         },
         // etcd 3.4.13 panics at a second forced cluster, and NATS 2.9 lets an empty node elect a laggard.
@@ -240,19 +249,18 @@ const STRATEGIES: &[Strategy] = {
     ]
 };
 
-/// Two kinds of schedules take turns within one strategy, and each counts only its own.
-fn either(first: Draw, second: Draw, rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
-    let (own, other) = if turn.number.is_multiple_of(2) {
-        (first, second)
-    } else {
-        (second, first)
-    };
+/// Several kinds of schedules take turns within one strategy, and each counts only its own. The next stands in for one that is impossible.
+fn in_turns(kinds: &[Draw], rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
+    let count = kinds.len() as u64;
+    let from_own = kinds.iter().cycle().skip((turn.number % count) as usize);
     let turn = Turn {
-        number: turn.number / 2,
+        number: turn.number / count,
         random: turn.random.clone(),
         ..*turn
     };
-    own(rng, space, &turn).or_else(|| other(rng, space, &turn))
+    from_own
+        .take(kinds.len())
+        .find_map(|draw| draw(rng, space, &turn))
 }
 
 /// The names of all strategies.
@@ -333,9 +341,16 @@ pub fn next(
     if order.is_empty() {
         order.extend(STRATEGIES.iter().position(|it| it.name == RANDOM));
     }
+    let election_ms = election_ms(earlier.election_ms, space.load_ms);
+    // The first run measures an election.
+    let short = |space| run_length::shortened(space, earlier.hunt_ms.filter(|_| number > 0)?, election_ms);
+    let short = short(space).zip(short(&useful));
     let (schedule, charge) = order.into_iter().find_map(|at| {
         let strategy = &STRATEGIES[at];
-        let schedule = draw(strategy, had, earlier, [space, &useful], (seed, number));
+        let draw = |spaces| draw(strategy, had, earlier, spaces, election_ms, (seed, number));
+        let schedule = (short.as_ref())
+            .and_then(|(space, useful)| run_length::if_busy_enough(draw([space, useful]), space.load_ms))
+            .unwrap_or_else(|| draw([space, &useful]));
         // Its first run is for stale reads, and some workloads, such as locks, hardly read. It waits for the turn of the default one,
         // so that no other loses its own.
         if strategy.name == LATE_MESSAGES && had.turns(strategy.name) == 0 && schedule.workload.is_some() {
@@ -365,6 +380,7 @@ fn draw(
     rota: &Rota,
     earlier: &EarlierRuns,
     [space, useful]: [&SearchSpace; 2],
+    election_ms: u64,
     (seed, number): (u64, u64),
 ) -> Schedule {
     let rng = &mut random(seed, &format!("episode {number}"));
@@ -381,7 +397,7 @@ fn draw(
         number: before,
         seed,
         starved: earlier.starved_share(),
-        election_ms: election_ms(earlier.election_ms, space.load_ms),
+        election_ms,
         random: Schedule {
             workload: turns::workload(space, seed, of_its_kind),
             variables: turns::variables(space, seed ^ u64::from(is_of_test_cases), of_its_kind),

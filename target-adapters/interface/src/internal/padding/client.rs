@@ -133,6 +133,10 @@ impl Client for PaddedClient {
     fn disable_failover(&mut self) {
         self.client.disable_failover();
     }
+
+    fn await_late_answers(&mut self, limit: std::time::Duration) -> bool {
+        self.client.await_late_answers(limit)
+    }
 }
 
 #[cfg(test)]
