@@ -133,6 +133,7 @@ impl Plan {
             object: self.workload.object(),
             topology: self.topology.clone(),
             directory: directory.to_owned(),
+            shared: directory.join("shared"),
             hosts: hosts.collect(),
             has_twins: self.has_twins(),
             node_arguments: self.node_args.clone(),

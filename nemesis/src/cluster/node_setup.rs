@@ -87,13 +87,14 @@ impl Cluster {
             .reduce(|all, next| format!("{all}; or {next}")))
     }
 
-    /// Makes the nodes' programs start in the file system of an image, where their folders and the run's `shared` are at the same
+    /// Makes the nodes' programs start in the file system of an image, where their folders and the folder `shared` are at the same
     /// paths. Call it after the disks are mounted, and before the first node is started.
     /// The nodes that are not `is_inside` run programs of this machine.
     pub fn use_image(
         &self,
         image: &Image,
         run_dir: &Path,
+        shared: &Path,
         is_inside: &dyn Fn(usize) -> bool,
     ) -> Result<(), ClusterError> {
         let mount = || {
@@ -102,11 +103,11 @@ impl Cluster {
                     "that needs namespaces, and there are none here (see `partita doctor`)",
                 ));
             }
-            let run_dir = std::path::absolute(run_dir)?;
+            let (run_dir, shared) = (std::path::absolute(run_dir)?, std::path::absolute(shared)?);
             let visible = Vec::from_iter(
                 self.folders
                     .iter()
-                    .map(|folder| vec![folder.clone(), run_dir.join("shared")]),
+                    .map(|folder| vec![folder.clone(), shared.clone()]),
             );
             visible.iter().flatten().try_for_each(std::fs::create_dir_all)?;
             image.mount(&run_dir.join("image"), &visible)

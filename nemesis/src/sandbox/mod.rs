@@ -8,6 +8,7 @@
 mod doctor;
 mod preflight;
 mod search_path;
+mod short_path;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -17,6 +18,7 @@ use std::sync::OnceLock;
 
 pub use doctor::{Finding, NETWORK, probe};
 pub use search_path::SearchPath;
+pub use short_path::ShortPath;
 
 use crate::mark::Mark;
 use crate::namespaces::{self, Isolation, Refused, Side, Unsupported};

@@ -33,6 +33,8 @@ pub struct Options {
     pub topology: Option<String>,
     /// The run directory, in which a node's own files are in `nodes/NAME`. It is empty while the program is being located.
     pub directory: PathBuf,
+    /// The path by which nodes and clients reach the folder `shared` in the run directory.
+    pub shared: PathBuf,
     /// The host name that the user gave for a node that already runs, by the node's name. Certificates are checked against it.
     pub hosts: BTreeMap<String, String>,
     /// Whether the fault `twins` is planned, for which the input of the nodes must be kept.

@@ -6,10 +6,10 @@ use std::time::Instant;
 
 use anyhow::Context;
 use humantime::format_rfc3339_seconds;
-use partita_nemesis::sandbox::Sandbox;
+use partita_nemesis::sandbox::{Sandbox, ShortPath};
 use partita_stored_run::RunFile;
 use partita_stored_run::evidence::Identity;
-use partita_targets::Target;
+use partita_targets::{Options, Target};
 use partita_workloads::Workload;
 use tokio::runtime::Runtime;
 
@@ -35,6 +35,8 @@ pub(crate) struct RunContext<'a> {
     pub(crate) deployment: Deployment,
     pub(crate) programs: Programs,
     pub(crate) directory: PathBuf,
+    /// The path of a definition's `{shared}`, if that is not its path in the directory.
+    shared: Option<ShortPath>,
     pub(crate) times: Timings,
     pub(crate) facts: Facts,
     /// Whether the command that repeats the run must leave out the config file.
@@ -64,6 +66,15 @@ impl<'a> RunContext<'a> {
         let clock = RunClock::new(plan, &sandbox, deployment::check_possible).map_err(Failure::Usage)?;
         let times = Timings::new(began);
         let (directory, lock) = directory::create(location, plan, times.started()).map_err(Failure::Usage)?;
+        // Virtual time shows the whole directory at a short path, and other machines have their own copies.
+        let is_here = plan.placement.is_local() && !plan.virtual_time;
+        let is_used = plan
+            .target
+            .facts()
+            .definition
+            .is_some_and(|it| it.contains("{shared}"));
+        let shared = (is_here && is_used).then(|| sandbox.short_path(&directory, "shared"));
+        let shared = shared.transpose().context("can't create the folder {shared}")?;
         // Waking another thread would cost more than most statements do.
         let threads = if plan.is_sql() { 1 } else { CONTROLLER_THREADS };
         let runtime = crate::os::runtime::start(threads, "the controller")?;
@@ -75,6 +86,7 @@ impl<'a> RunContext<'a> {
             deployment: deployment::of(plan),
             programs,
             directory,
+            shared,
             times,
             facts: Facts::default(),
             ignores_config: false,
@@ -102,6 +114,7 @@ impl<'a> RunContext<'a> {
             deployment: deployment::of(plan),
             programs,
             directory,
+            shared: None,
             times: Timings::new(Instant::now()),
             facts: Facts::default(),
             ignores_config: false,
@@ -111,6 +124,15 @@ impl<'a> RunContext<'a> {
             _lock: None,
             sandbox: Sandbox::of_controller().context("can't read /proc/self")?,
         })
+    }
+
+    /// What the target learns about this run.
+    pub(crate) fn target_options(&self) -> Options {
+        let mut options = self.plan.target_options(&self.directory);
+        if let Some(short) = &self.shared {
+            options.shared.clone_from(&short.path);
+        }
+        options
     }
 
     pub(crate) fn surroundings(&self) -> Surroundings<'_> {

@@ -161,7 +161,8 @@ pub(crate) async fn start_nodes(
     if (0..run.plan.nodes.len()).any(|node| run.plan.must_not_kill(node)) {
         cluster.wait_longer_for_exits();
     }
-    let for_cluster = |target| ClusterTarget::new(target, &run.plan.target_options(&run.directory));
+    let options = run.target_options();
+    let for_cluster = |target| ClusterTarget::new(target, &options);
     let mut launcher = Launcher {
         target: for_cluster(run.target),
         later_targets: run.plan.later_targets.iter().copied().map(for_cluster).collect(),
@@ -181,7 +182,7 @@ pub(crate) async fn start_nodes(
     launcher.programs.options.directory.clone_from(&run.directory);
     if let Some(image) = &run.programs.image {
         let is_own = |node| !run.target.facts().role(node).is_shipped;
-        cluster.use_image(image, &run.directory, &is_own)?;
+        cluster.use_image(image, &run.directory, &options.shared, &is_own)?;
     }
     let (target, nodes, source) = (&*launcher.target, &launcher.nodes, cluster.control_source());
     cluster.start_relay(|network| target.relay(nodes, network))?;

@@ -35,7 +35,9 @@ pub(crate) fn find(run: &RunContext<'_>, launcher: &Launcher, cluster: &Cluster)
         .iter()
         .filter_map(|&it| cluster.status(it).pid())
         .flat_map(procfs::live_family);
-    let mut files = BTreeSet::from_iter(pids.flat_map(open_for_writing).filter(|it| !it.starts_with(&own)));
+    let shared = run.target_options().shared;
+    let is_stray = |file: &PathBuf| !file.starts_with(&own) && !file.starts_with(&shared);
+    let mut files = BTreeSet::from_iter(pids.flat_map(open_for_writing).filter(is_stray));
     let mut what = "the nodes write";
     let works_in_folder = |&node: &usize| {
         let directory = launcher

@@ -49,7 +49,7 @@ pub(crate) async fn collect(
 fn commands(run: &RunContext<'_>, cluster: &Cluster, started: Option<Started>) -> Option<Vec<CommandSpec>> {
     run.target.facts().diagnostics?;
     let (target, nodes) = started.unwrap_or_else(|| {
-        let target = ClusterTarget::new(run.target, &run.plan.target_options(&run.directory));
+        let target = ClusterTarget::new(run.target, &run.target_options());
         let nodes = startup::nodes(run, cluster);
         for node in &nodes {
             target.attach(node, &node_directory(&run.directory, &node.name).join("data"));

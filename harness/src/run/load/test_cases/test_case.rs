@@ -127,7 +127,8 @@ impl<'a> TestCase<'a> {
     pub(super) fn take_options(&mut self, plan: &Plan) -> anyhow::Result<()> {
         self.caller.padding = plan.padding();
         if !plan.drawn_by_test_cases.variables.is_empty() {
-            let (launcher, options) = (&self.live.launcher, plan.target_options(&self.run.directory));
+            let (launcher, mut options) = (&self.live.launcher, plan.target_options(&self.run.directory));
+            options.shared = self.run.target_options().shared;
             let targets = [&plan.target].into_iter().chain(&plan.later_targets);
             let commands = targets.map(|it| launcher.member_command(&ClusterTarget::new(*it, &options), 0));
             // What has worked with other options need not work with these.
