@@ -17,14 +17,6 @@ use crate::client_skeleton::{OpError, not_sent};
 use crate::http::HttpResponse;
 use crate::{Node, tls};
 
-/// What a command or the program gave.
-fn answer_of(result: Result<Vec<u8>, String>) -> HttpResponse {
-    result.map_or_else(
-        |why| HttpResponse::of(ERROR, why),
-        |body| HttpResponse::of(200, body),
-    )
-}
-
 impl DefinedTarget {
     /// Asks the node `at`, with the placeholders of the node `about`.
     pub(super) async fn ask(
@@ -59,7 +51,10 @@ impl DefinedTarget {
             Query::Command(command) => {
                 let command_spec = self.command_spec(command, cluster, &cluster[about]);
                 let ran = command_spec.run(time).await;
-                Ok(answer_of(ran.map_err(|why| self.state.life_cycle.mask(why))))
+                Ok(match ran {
+                    Ok(printed) => HttpResponse::of(200, printed),
+                    Err(why) => HttpResponse::of(ERROR, self.state.life_cycle.mask(why)),
+                })
             }
             Query::Program { f, value } => {
                 let value = value
@@ -68,8 +63,7 @@ impl DefinedTarget {
                 let request = json!({
                     "f": f, "value": value, "node": node.name, "address": node.control, "source": transport.source,
                 });
-                let answer = self.running_program(cluster)?.query(request, time).await?;
-                Ok(answer_of(answer.map(|value| value.to_string().into_bytes())))
+                self.running_program(cluster)?.query(request, time).await
             }
         }
     }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::placeholders::{GROUP, ID};
-use super::reply::{self, LINE, SUCCESS, any_confirms, any_matches};
+use super::placeholders::{self, ASKED, GROUP, ID, LEADER};
+use super::reply::{self, LINE, REFUSAL, SUCCESS, any_confirms, any_matches};
 use super::transport::Transport;
 use super::{DefinedTarget, error_heuristics, extract_from_response, validated};
 use crate::http::HttpResponse;
@@ -69,7 +69,7 @@ impl DefinedAdministrator {
     }
 
     /// Asks the nodes in turn, beginning with the leader if that is known. Returns the node that was asked last, unless the change is
-    /// made by a command.
+    /// made by a command that does not name it.
     async fn make(
         &self,
         target: &DefinedTarget,
@@ -103,7 +103,11 @@ impl DefinedAdministrator {
                 Change::Transfer(None) if leader == Some(after(at)) => after(after(at)),
                 Change::Transfer(None) => after(at),
             };
-            match self.ask(target, at, about, how, &mut doubt).await {
+            let asked = match self.with_parties(target, how, at, leader) {
+                Some(target) => self.ask(&target, at, about, how, &mut doubt).await,
+                None => Changed::Rejected("no leader is known".into()),
+            };
+            match asked {
                 Changed::Rejected(why)
                     if Instant::now() >= deadline || matches!(change, Change::Snapshot(_)) =>
                 {
@@ -121,10 +125,31 @@ impl DefinedAdministrator {
                 }
             }
         };
-        (
-            changed,
-            matches!(how.query, validated::Query::Request(_)).then_some(at),
-        )
+        let is_asked = !matches!(how.query, validated::Query::Command(_)) || names(how, ASKED);
+        (changed, is_asked.then_some(at))
+    }
+
+    /// The target with the placeholders for the node `at` and for the leader. `None` if the change needs a leader, and none is known.
+    fn with_parties(
+        &self,
+        target: &DefinedTarget,
+        how: &validated::ChangeSpec,
+        at: usize,
+        leader: Option<usize>,
+    ) -> Option<DefinedTarget> {
+        let aimed = || lock(&target.state.aimed_group).clone();
+        let leader = leader.or_else(|| target.leader_of(&target.group.clone().unwrap_or_else(aimed)));
+        let value = |name: &str, node: usize| target.placeholder(name, &self.cluster, &self.cluster[node]);
+        let mut filled = target.clone();
+        for (party, node) in [(ASKED, Some(at)), (LEADER, leader)] {
+            for (name, own) in placeholders::of_party(party) {
+                // A role or a saved value may have that name, and keeps it.
+                if how.query.has(&name) && value(&name, at).is_none() {
+                    filled.of_change.insert(name, value(own, node?)?);
+                }
+            }
+        }
+        Some(filled)
     }
 
     /// Adds a node by this call.
@@ -185,6 +210,11 @@ impl DefinedAdministrator {
     }
 }
 
+/// Whether a change has a placeholder for this party.
+fn names(how: &validated::ChangeSpec, party: &str) -> bool {
+    placeholders::of_party(party).any(|(name, _)| how.query.has(&name))
+}
+
 /// A node that counts as removed is wiped. If it is still a member, a correct system may lose data. So a success status does not
 /// outweigh a refusal or an error in the body.
 fn outcome(how: &validated::ChangeSpec, answer: &HttpResponse) -> Changed {
@@ -195,7 +225,7 @@ fn outcome(how: &validated::ChangeSpec, answer: &HttpResponse) -> Changed {
         answer.status == LINE || answer.status == SUCCESS && reply::remark(&json, |_, _| false).is_some();
     if any_confirms(&how.done, answer) {
         Changed::Done
-    } else if any_matches(&how.fail, answer) {
+    } else if answer.status == REFUSAL || any_matches(&how.fail, answer) {
         Changed::Rejected(answer.described())
     } else if answer.is_success() && !has_error && !is_unlisted {
         Changed::Done

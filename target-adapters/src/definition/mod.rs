@@ -1,7 +1,7 @@
 //! Targets that are described by a TOML definition file (`docs/reference/definitions.md`).
 //!
 //! - [`toml_schema`], [`toml_values`], [`compose_schema`]: the file's syntax. [`load`], [`parse`]: validates it, and builds a [`validated`].
-//! - [`template`]: strings with placeholders. [`placeholders`]: the values for a node. [`saved_values`]: those from answers.
+//! - [`template`]: strings with placeholders. [`placeholders`], [`for_node`]: the values for a node. [`saved_values`]: those from answers.
 //! - [`shipped`]: the definitions in the binary. [`installation`]: finds the software that a definition needs.
 //! - [`shipped_role`]: a role whose nodes are those of another target.
 //! - [`setup_steps`]: the steps that make started nodes a cluster. [`stages`]: builds and jobs.
@@ -23,6 +23,7 @@ mod compose_schema;
 mod diagnostics_command;
 mod error_heuristics;
 mod extract_from_response;
+mod for_node;
 mod groups;
 mod http_content;
 mod http_transport;
@@ -63,13 +64,13 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::OptionFuture;
+use partita_target::ByGroup;
 
 use self::administrator::DefinedAdministrator;
 use self::call_client::CallClient;
 pub(crate) use self::load::{host, states_nodes, target, with_variables};
 use self::multiplexed_program_client::{SharedClient, SharedProgram};
 pub use self::parse::host::Host;
-use self::placeholders::NodeContext;
 use self::pointer_fit::PointerFit;
 use self::program_client::ReadBehavior;
 use self::request_log::RequestLog;
@@ -78,7 +79,6 @@ use self::setup_steps::LifeCycle;
 use self::shipped_role::ShippedRole;
 use self::spawn_command::CommandSpec;
 use self::status_observer::DefinedObserver;
-use self::template::Template;
 use self::validated::{Clients, Definition, NodeSpec, RoleSpec};
 use crate::client_skeleton::Driver;
 use crate::constant_methods_macro::facts;
@@ -95,6 +95,8 @@ pub(crate) struct DefinedTarget {
     state: Arc<ClusterState>,
     /// The group that its changes concern, if not the one that faults aim at.
     group: Option<String>,
+    /// While it makes a change: the placeholders for the leader and for the node that is asked.
+    of_change: Saved,
 }
 
 #[derive(Default)]
@@ -127,6 +129,8 @@ struct ClusterState {
     /// The groups of which each node has ever had a replica.
     groups: Mutex<BTreeMap<usize, BTreeSet<String>>>,
     aimed_group: Mutex<String>,
+    /// By node, the terms in which it claimed to lead when it was last polled.
+    leading: Mutex<BTreeMap<usize, ByGroup<u64>>>,
     /// What the first status has shown to be wrong with the description of the groups.
     of_groups: OnceLock<Remark>,
     pointers: PointerFit,
@@ -143,6 +147,7 @@ impl DefinedTarget {
             definition: Box::leak(Box::new(definition)),
             state: Arc::default(),
             group: None,
+            of_change: Saved::new(),
         }
     }
 
@@ -219,75 +224,17 @@ impl DefinedTarget {
             .is_some_and(|it| it.groups.is_given())
     }
 
+    /// The node that last claimed to lead this group in the highest term.
+    fn leader_of(&self, group: &str) -> Option<usize> {
+        let leading = lock(&self.state.leading);
+        let claims = leading
+            .iter()
+            .filter_map(|(&node, terms)| Some((terms.get(group)?, node)));
+        claims.max().map(|(_, node)| node)
+    }
+
     fn saved(&self) -> Saved {
         self.state.life_cycle.saved()
-    }
-
-    /// Fills in placeholders for a node.
-    fn with_context<T>(&self, cluster: &[Node], node: &Node, fill: impl FnOnce(NodeContext<'_>) -> T) -> T {
-        let (data, shared, saved) = (&self.data(node), &self.state.shared, &mut self.saved());
-        if let Some(id) = lock(&self.state.ids).get(&index(cluster, node)) {
-            saved.insert(placeholders::ID.into(), id.clone());
-        }
-        if self.has_groups() {
-            let aimed = || lock(&self.state.aimed_group).clone();
-            saved.insert(
-                placeholders::GROUP.into(),
-                self.group.clone().unwrap_or_else(aimed),
-            );
-        }
-        if self.definition.changes.members.starts_after_add {
-            let members = self
-                .definition
-                .placeholders
-                .list(cluster, |at| !lock(&self.state.removed).contains(&at));
-            saved.insert(placeholders::MEMBERS.into(), members);
-        }
-        fill(NodeContext {
-            cluster,
-            node,
-            data,
-            shared,
-            saved,
-        })
-    }
-
-    fn text(&self, template: &Template, cluster: &[Node], node: &Node) -> String {
-        self.with_context(cluster, node, |context| {
-            self.definition.placeholders.text(template, context)
-        })
-    }
-
-    fn placeholder(&self, name: &str, cluster: &[Node], node: &Node) -> Option<String> {
-        self.with_context(cluster, node, |context| {
-            self.definition.placeholders.value(name, context)
-        })
-    }
-
-    /// A command of the definition, as it is run for a node.
-    fn command_spec(&self, command: &[Template], cluster: &[Node], node: &Node) -> CommandSpec {
-        self.command_in(self.node_spec(cluster, node), command, cluster, node)
-    }
-
-    /// The same, in the environment of `spec`.
-    fn command_in(
-        &self,
-        spec: &NodeSpec,
-        command: &[Template],
-        cluster: &[Node],
-        node: &Node,
-    ) -> CommandSpec {
-        let words = self.with_context(cluster, node, |context| {
-            self.definition.placeholders.words(command, context)
-        });
-        let mut environment = self.definition.search_path();
-        let texts = spec.environment.iter();
-        environment.extend(texts.map(|(name, text)| (name.clone(), self.text(text, cluster, node))));
-        CommandSpec {
-            words: self.definition.resolve_program(words),
-            environment,
-            folder: PathBuf::from(&self.definition.placeholders.folder),
-        }
     }
 }
 
@@ -380,7 +327,7 @@ impl Target for DefinedTarget {
                 .enumerate()
                 .filter_map(shipped_role)
                 .collect(),
-            shared: options.directory.join("shared"),
+            shared: options.shared.clone(),
             hosts: options.hosts.clone(),
             is_built: options.is_built,
             binds_clients: options.binds_clients,

@@ -18,6 +18,7 @@ use super::program_response::{self, Interpreter};
 use super::validated::Clients;
 use super::{DefinedTarget, spawn_command};
 use crate::client_skeleton::OpError;
+use crate::http::HttpResponse;
 use crate::{BoxFuture, Client, ClientOptions, Completion, Node, Request, Target, lock};
 
 /// How many requests may wait for a program that does not read.
@@ -152,14 +153,10 @@ impl Running {
         }
     }
 
-    /// Asks for something that is no operation. Returns the program's value or its error.
-    pub(super) async fn query(
-        &self,
-        mut request: Json,
-        time: Duration,
-    ) -> Result<Result<Json, String>, OpError> {
+    /// Asks for something that is no operation.
+    pub(super) async fn query(&self, mut request: Json, time: Duration) -> Result<HttpResponse, OpError> {
         let (_, line) = self.ask(&mut request, time).await?;
-        Ok(program_response::value(&line))
+        Ok(program_response::response(&line))
     }
 }
 
@@ -216,7 +213,8 @@ impl SharedClient {
         let program = Arc::clone(self.program.insert(program));
         program
             .query(self.request("open"), self.target.facts().start_limit)
-            .await??;
+            .await?
+            .content()?;
         Ok(())
     }
 

@@ -33,7 +33,7 @@ use super::extract_from_response::{Pointer, fill_known};
 use super::placeholders::{FROM_ZERO, OF_DEFINITION, OF_FIRST, OF_NODE, OF_PEER};
 use super::template::{self, Template};
 use super::toml_schema::{self, Command, Text, Variables};
-use super::validated::{Clients, Definition, Query, Requirement};
+use super::validated::{Clients, Definition, Requirement};
 use super::{call_client, shipped_role};
 use crate::Role;
 
@@ -54,6 +54,7 @@ pub(super) fn read_with(
 ) -> Result<Definition, String> {
     let (mut source, tables, variants, variables) = tables(path, text, variant, chosen)?;
     source.conventions = Conventions::of(&tables);
+    source.has_shared_program = tables.client.shared;
     source.roles = source.roles(&tables)?;
     source.protocols = source.protocols(&tables.client, &source.folder(&tables))?;
     let source = source.with(&tables.variables);
@@ -86,6 +87,7 @@ fn tables<'a>(
         roles: &[],
         conventions: Conventions::USUAL,
         protocols: Protocols::default(),
+        has_shared_program: false,
     };
     let syntax = |error: toml::de::Error| {
         let mut message = error.message().trim_end().to_owned();
@@ -111,6 +113,8 @@ struct Source<'a> {
     roles: &'static [Role],
     conventions: Conventions,
     protocols: Protocols,
+    /// Whether one client program serves all clients.
+    has_shared_program: bool,
 }
 
 impl Source<'_> {
@@ -326,16 +330,6 @@ impl Source<'_> {
                 0..0,
                 "[run] durability is about the calls of [ordered-map], and there are none",
             ));
-        }
-        let steps = read.bootstrap.iter().chain(&read.setup).chain(&read.settle);
-        let steps = steps.chain(read.roles.iter().flat_map(|role| &role.after_start));
-        let mut queries = steps
-            .map(|step| &step.query)
-            .chain(read.status.as_ref().map(|status| &status.query));
-        if !tables.client.shared && queries.any(|query| matches!(query, Query::Program { .. })) {
-            let message =
-                "`program` asks the one client program that serves all clients: say [client] shared = true";
-            return Err(self.wrong(0..0, message));
         }
         Ok(())
     }

@@ -43,8 +43,17 @@ pub(super) const MEMBERS: &str = "members";
 pub(super) const ID: &str = "id";
 /// In `[change]`, if `[status]` names groups: the one that a change concerns.
 pub(super) const GROUP: &str = "group";
+/// In `[change]`: how the placeholders for the leader begin, and those for the node that is asked.
+pub(super) const LEADER: &str = "leader";
+pub(super) const ASKED: &str = "asked";
 /// Ports beyond the two that every node has are numbered from here.
 const FIRST_PORT: u16 = 9_000;
+
+/// The placeholders for the [`LEADER`] or the [`ASKED`] node, such as `leader_name`, each with the placeholder that it is for that node.
+pub(super) fn of_party(party: &str) -> impl Iterator<Item = (String, &'static str)> {
+    let own = OF_PEER.iter().copied().filter(|&it| it != "role").chain(["data"]);
+    own.map(move |own| (format!("{party}_{own}"), own))
+}
 
 /// How the placeholders of a role begin: `order_api` for `order-api`.
 pub(super) fn prefix(role: &str) -> String {

@@ -10,8 +10,10 @@ use serde::de::IgnoredAny;
 use serde_json::Value as Json;
 
 use super::call_client::contains;
+use super::reply::{ERROR, REFUSAL};
 use super::{extract_from_response, placeholders};
 use crate::client_skeleton::OpError;
+use crate::http::HttpResponse;
 use crate::{Completion, Node, Request, kafka_micro_ops};
 
 #[derive(Deserialize)]
@@ -105,16 +107,22 @@ impl Interpreter {
     }
 }
 
-/// The value with which a program answered a request that is no operation, or else its error.
-pub(super) fn value(line: &[u8]) -> Result<Json, String> {
+/// What a program answered to a request that is no operation: its value, or else its error.
+pub(super) fn response(line: &[u8]) -> HttpResponse {
     let shown = || format!("the client answered `{}`", extract_from_response::shown(line));
-    let answered: ProgramResponse =
-        serde_json::from_slice(line).map_err(|error| format!("{}: {error}", shown()))?;
-    match answered.outcome {
-        Outcome::Ok => Ok(answered.value.unwrap_or_default()),
-        _ => Err(answered
+    let answered: ProgramResponse = match serde_json::from_slice(line) {
+        Ok(answered) => answered,
+        Err(error) => return HttpResponse::of(ERROR, format!("{}: {error}", shown())),
+    };
+    let error = || {
+        answered
             .error
             .as_ref()
-            .map_or_else(shown, extract_from_response::text)),
+            .map_or_else(shown, extract_from_response::text)
+    };
+    match answered.outcome {
+        Outcome::Ok => HttpResponse::of(200, answered.value.unwrap_or_default().to_string()),
+        Outcome::Fail => HttpResponse::of(REFUSAL, error()),
+        Outcome::Info => HttpResponse::of(ERROR, error()),
     }
 }

@@ -17,6 +17,8 @@ pub(super) const ERROR: u16 = 0;
 pub(super) const SUCCESS: u16 = 1;
 /// A line, which may be either.
 pub(super) const LINE: u16 = 2;
+/// The answer `fail` of the client program, by which it says that nothing has happened. The body is its error.
+pub(super) const REFUSAL: u16 = 3;
 
 /// Begins a text that is compared with where a redirect leads.
 pub(super) const LOCATION_IS: &str = "location:";
@@ -24,7 +26,7 @@ pub(super) const LOCATION_IS: &str = "location:";
 const IF: &str = "if:";
 
 pub(super) fn is_http(status: u16) -> bool {
-    status > LINE
+    status > REFUSAL
 }
 
 /// The path of a URL.
@@ -93,7 +95,7 @@ impl HttpResponse {
                 Json::String(text) => extract_from_response::status(text.as_bytes()),
                 other => other,
             }),
-            ERROR => Err(String::from_utf8_lossy(&self.body).into_owned()),
+            ERROR | REFUSAL => Err(String::from_utf8_lossy(&self.body).into_owned()),
             _ if self.is_success() => Ok(extract_from_response::status(&self.body)),
             _ => Err(describe(self.status, &self.body)),
         }

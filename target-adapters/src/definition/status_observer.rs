@@ -25,8 +25,6 @@ pub(super) struct DefinedObserver {
     timeout: Duration,
     /// One for each role that is a shipped target.
     of_shipped_roles: Vec<Box<dyn Observer>>,
-    /// For each node, the terms in which it claimed to lead when it was last polled.
-    leading: Mutex<Vec<ByGroup<u64>>>,
     /// For each node, the checksums in its last status, if `[status]` and `[checksum]` make the same request.
     sums: Mutex<Vec<ByGroup<Checksum>>>,
 }
@@ -73,7 +71,6 @@ impl DefinedObserver {
             transport: Transport::new(timeout, source)?,
             cluster: cluster.to_vec(),
             timeout,
-            leading: Mutex::new(vec![ByGroup::new(); cluster.len()]),
             sums: Mutex::new(vec![ByGroup::new(); cluster.len()]),
         })
     }
@@ -223,7 +220,7 @@ impl DefinedObserver {
             }
             Some(Installations::LogLine(_)) | None => None,
         };
-        lock(&self.leading)[node].retain(|group, _| parts.contains_key(group));
+        self.change_claims(node, |terms| terms.retain(|group, _| parts.contains_key(group)));
         let status = |(group, part): (&String, &Cow<'_, Json>)| {
             let mut status = self.to_status(node, group, spec, part);
             let lists = match &lists {
@@ -298,20 +295,15 @@ impl DefinedObserver {
         };
         self.note(Key::Leader, spec.leader.as_ref(), named.is_some(), answer);
         self.note(Key::Leads, spec.leads.as_ref(), leads, answer);
-        let mut leading = lock(&self.leading);
-        match leads {
-            true => leading[node].insert(group.into(), term),
-            false => leading[node].remove(group),
-        };
-        // If nodes don't name their leader, it is the node that claims to lead in the highest term.
-        let known = || {
-            let claims = (0..leading.len()).filter_map(|node| Some((leading[node].get(group)?, node)));
-            claims.max().map(|it| it.1)
-        };
+        self.change_claims(node, |terms| match leads {
+            true => drop(terms.insert(group.into(), term)),
+            false => drop(terms.remove(group)),
+        });
         let leader = match (leads, &spec.leader) {
             (true, _) => Some(node),
             (false, Some(_)) => named,
-            (false, None) => known(),
+            // These nodes don't name their leader.
+            (false, None) => self.target.leader_of(group),
         };
         let position = number(Key::Position, &spec.position);
         Status {
@@ -326,6 +318,11 @@ impl DefinedObserver {
                 .map(|_| number(Key::Snapshot, &spec.snapshot)),
             ..Status::default()
         }
+    }
+
+    /// Changes the terms in which a node claims to lead.
+    fn change_claims(&self, node: usize, change: impl FnOnce(&mut ByGroup<u64>)) {
+        change(lock(&self.target.state.leading).entry(node).or_default());
     }
 
     fn position_and_sum(
@@ -442,7 +439,7 @@ impl Observer for DefinedObserver {
         Box::pin(async move {
             let statuses = self.statuses_of(node).await;
             if statuses.is_err() {
-                lock(&self.leading)[node].clear();
+                self.change_claims(node, ByGroup::clear);
             }
             statuses
         })

@@ -356,6 +356,7 @@ pub(super) struct MembersFrom {
     pub(super) port: Option<Port>,
     pub(super) body: Option<Text>,
     pub(super) command: Option<Command>,
+    pub(super) program: Option<Text>,
 }
 
 #[derive(Deserialize)]
@@ -369,6 +370,7 @@ pub(super) struct Checksum {
     pub(super) port: Option<Port>,
     pub(super) body: Option<Text>,
     pub(super) command: Option<Command>,
+    pub(super) program: Option<Text>,
     pub(super) position: Spanned<String>,
     pub(super) sum: Option<Spanned<String>>,
     #[serde(default)]
@@ -418,6 +420,7 @@ pub(super) struct Change {
     pub(super) port: Option<Port>,
     pub(super) body: Option<Text>,
     pub(super) command: Option<Command>,
+    pub(super) program: Option<Text>,
     #[serde(default)]
     pub(super) fail: Matchers,
     #[serde(default)]

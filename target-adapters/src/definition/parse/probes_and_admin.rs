@@ -11,7 +11,7 @@ use super::requests::{NEEDS_DONE, RequestKeys, request_keys};
 use crate::Capability;
 use crate::definition::extract_from_response::{Condition, Pointer};
 use crate::definition::groups::{GroupName, GroupsSpec};
-use crate::definition::placeholders::{GROUP, ID};
+use crate::definition::placeholders::{self, ASKED, GROUP, ID, LEADER};
 use crate::definition::toml_schema::{self, Command, Matchers, Text};
 use crate::definition::validated::{
     ChangeSpec, Changes, ChecksumSpec, Installations, Query, Ready, StatusSpec,
@@ -39,7 +39,7 @@ impl Source<'_> {
             paths: vec![(Method::GET, get.as_ref())],
             ..RequestKeys::default()
         };
-        self.query(table.span(), &keys, command.as_ref(), words)
+        self.query(table.span(), &keys, (command, &None), words)
             .map(Ready::Answer)
     }
 
@@ -47,17 +47,42 @@ impl Source<'_> {
         &self,
         at: Range<usize>,
         keys: &RequestKeys<'_>,
-        command: Option<&Command>,
+        (command, program): (&Option<Command>, &Option<Text>),
         words: &[&str],
     ) -> Result<Query, String> {
-        match (self.request_spec(keys, words)?, command) {
-            (Some(request), None) => Ok(Query::Request(request)),
-            (_, Some(command)) if keys.count() == 0 => Ok(Query::Command(self.command(command, words)?)),
+        match (self.request_spec(keys, words)?, command, program) {
+            (Some(request), None, None) => Ok(Query::Request(request)),
+            (_, Some(command), None) if keys.count() == 0 => {
+                Ok(Query::Command(self.command(command, words)?))
+            }
+            (_, None, Some(f)) if keys.count() == 0 => self.program_query(f, keys.body, words),
+            (.., Some(f)) => Err(self.wrong(
+                f.span(),
+                "ask in one way only: by a request, a command or the program",
+            )),
             _ => Err(self.wrong(
                 at,
-                "say how to ask: one of get = \"/status\", post, grpc, redis, line and command",
+                "say how to ask: one of get = \"/status\", post, grpc, redis, line, command and program",
             )),
         }
+    }
+
+    pub(super) fn program_query(
+        &self,
+        f: &Text,
+        body: Option<&Text>,
+        words: &[&str],
+    ) -> Result<Query, String> {
+        if !self.has_shared_program {
+            return Err(self.wrong(
+                f.span(),
+                "`program` asks the one client program that serves all clients: say [client] shared = true",
+            ));
+        }
+        Ok(Query::Program {
+            f: f.get_ref().clone(),
+            value: body.map(|body| self.template(body, words)).transpose()?,
+        })
     }
 
     /// Checks that these pointers and conditions fit the reply to a query.
@@ -118,7 +143,7 @@ impl Source<'_> {
             self.query(
                 table.span(),
                 &request_keys!(from, get GET, post POST; port),
-                from.command.as_ref(),
+                (&from.command, &from.program),
                 words,
             )
         });
@@ -128,21 +153,7 @@ impl Source<'_> {
             Some(line) => Ok(Installations::LogLine(line.into())),
             None => Pointer::parse(text).map(Installations::Counter),
         };
-        let query = match &status.program {
-            Some(f) if keys.count() == 0 && status.body.is_none() && status.command.is_none() => {
-                Query::Program {
-                    f: f.get_ref().clone(),
-                    value: None,
-                }
-            }
-            Some(f) => {
-                return Err(self.wrong(
-                    f.span(),
-                    "ask in one way only: by a request, a command or the program",
-                ));
-            }
-            None => self.query(table.span(), &keys, status.command.as_ref(), words)?,
-        };
+        let query = self.query(table.span(), &keys, (&status.command, &status.program), words)?;
         let pointers = [
             &status.leads,
             &status.leader,
@@ -217,7 +228,15 @@ impl Source<'_> {
             .as_ref()
             .and_then(|it| it.get_ref().id.as_ref())
             .map(|_| ID);
-        let of_group = &[words, tables.has_groups().then_some(GROUP).as_slice()].concat();
+        let of_parties = [LEADER, ASKED].into_iter().flat_map(placeholders::of_party);
+        let of_parties = Vec::from_iter(of_parties.map(|(name, _)| name));
+        let of_parties = Vec::from_iter(of_parties.iter().map(String::as_str));
+        let of_group = &[
+            words,
+            &of_parties,
+            tables.has_groups().then_some(GROUP).as_slice(),
+        ]
+        .concat();
         let of_member = &[of_group, id.as_slice()].concat();
         // A node that does not run yet can't give its id.
         let of_new = if table.starts_after_add {
@@ -274,7 +293,14 @@ impl Source<'_> {
         let Some(table) = table else { return Ok(None) };
         let change = table.get_ref();
         let keys = request_keys!(change, get GET, put PUT, post POST, patch PATCH, delete DELETE; port);
-        let query = self.query(table.span(), &keys, change.command.as_ref(), words)?;
+        let mut query = self.query(table.span(), &keys, (&change.command, &change.program), words)?;
+        if let Query::Program {
+            value: value @ None, ..
+        } = &mut query
+        {
+            // The request itself names only the node that is asked.
+            *value = Some(self.expanded("\"{name}\"", words)?);
+        }
         self.check_reply(&query, &[], &[&change.fail, &change.done])?;
         if change.line.is_some() && change.done.0.is_empty() {
             return Err(self.wrong(table.span(), NEEDS_DONE));
@@ -314,7 +340,7 @@ false => Ok(sum),
         let query = self.query(
             table.span(),
             &request_keys!(sum, get GET, post POST; port),
-            sum.command.as_ref(),
+            (&sum.command, &sum.program),
             words,
         )?;
         Ok(ChecksumSpec {

@@ -86,14 +86,7 @@ impl Source<'_> {
             (_, Some(command), None) if keys.count() == 0 && step.body.is_none() => {
                 Ok(Query::Command(self.command(command, words)?))
             }
-            (_, None, Some(f)) if keys.count() == 0 => Ok(Query::Program {
-                f: f.get_ref().clone(),
-                value: step
-                    .body
-                    .as_ref()
-                    .map(|body| self.template(body, words))
-                    .transpose()?,
-            }),
+            (_, None, Some(f)) if keys.count() == 0 => self.program_query(f, step.body.as_ref(), words),
             _ => Err(self.wrong(
                 table.span(),
                 "a step is one of: a request, as in post = \"/init\"; command = \"...\"; program = \"...\"",
