@@ -13,7 +13,9 @@ use partita_targets::{Client, ClientOptions, Request};
 use tokio::time::MissedTickBehavior;
 
 use super::failing_keys::{FailingKeys, PROBED_MAX};
+use super::operation_dispatch::Operations;
 use super::probe_keys::ProbeKeys;
+use super::reactions::{Allowed, Asker};
 use super::{ClientFactory, Clients, prefixed};
 use crate::plan::Plan;
 use crate::run::lock;
@@ -26,6 +28,7 @@ const ERROR_MAX: usize = 200;
 
 struct Prober<'a> {
     factory: &'a ClientFactory,
+    operations: &'a Operations,
     recorder: &'a Recorder,
     f: &'static str,
     keys: Mutex<ProbeKeys>,
@@ -82,6 +85,7 @@ pub(crate) async fn run(
     let can_read = object == plan.workload.object() && plan.workload.functions().contains(&"read");
     let prober = Prober {
         factory,
+        operations: &clients.operations,
         recorder,
         f,
         keys: Mutex::new(ProbeKeys::new(groups, plan.spreads_keys(), can_read)),
@@ -100,11 +104,20 @@ impl Prober<'_> {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut idle, mut pending, mut number) = (Vec::new(), FuturesUnordered::new(), home);
         let most = PROBES_IN_LIMIT as usize * (lock(&self.keys).most() + PROBED_MAX);
+        // A probe is a write like any other, and would spoil a reaction of the load.
+        let asker = Asker {
+            home: &self.factory.nodes[self.factory.homes[home]].name,
+            served_by: None,
+            is_writer: false,
+        };
         loop {
             tokio::select! {
                 biased;
                 Some(reusable) = pending.next() => idle.extend(reusable),
                 _ = ticks.tick(), if pending.len() <= most => {
+                    if self.operations.allowed(asker) != Allowed::Anything {
+                        continue;
+                    }
                     let failing = self.failing_keys.map_or(Vec::new(), |it| lock(it).probed());
                     let own = lock(&self.keys).due();
                     for (key, is_read) in own.into_iter().chain(failing.into_iter().map(|it| (it, true))) {

@@ -24,6 +24,7 @@ pub(super) struct Asker<'a> {
     pub(super) home: &'a str,
     /// The node that has last answered it.
     pub(super) served_by: Option<&'a str>,
+    /// Whether it makes the workload's writes.
     pub(super) is_writer: bool,
 }
 
