@@ -81,6 +81,7 @@ mod races;
 mod raft_groups;
 mod raft_guide;
 mod raft_libraries;
+mod reacting_load;
 mod recorders;
 mod recovery;
 mod run_checks;
