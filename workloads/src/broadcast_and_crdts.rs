@@ -76,8 +76,8 @@ impl Elements {
 }
 
 impl Generator for Elements {
-    fn next(&mut self, _client: Client, rng: &mut Random) -> Option<Op> {
-        if rng.random_range(0..2 * self.added.max(LARGE)) < LARGE {
+    fn next(&mut self, client: Client, rng: &mut Random) -> Option<Op> {
+        if client.must_read() || rng.random_range(0..2 * self.added.max(LARGE)) < LARGE {
             return Some(read());
         }
         if self.added > 0 && rng.random_bool(self.repeats) {
@@ -100,9 +100,9 @@ struct Deltas {
 }
 
 impl Generator for Deltas {
-    fn next(&mut self, _client: Client, rng: &mut Random) -> Option<Op> {
+    fn next(&mut self, client: Client, rng: &mut Random) -> Option<Op> {
         loop {
-            match rng.random_bool(0.5).then(|| rng.random_range(DELTAS)) {
+            match (!client.must_read() && rng.random_bool(0.5)).then(|| rng.random_range(DELTAS)) {
                 None => return Some(read()),
                 Some(delta) if delta >= self.least => return Some(add(delta)),
                 Some(_) => {}

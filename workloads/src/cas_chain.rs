@@ -44,12 +44,12 @@ struct Register {
 }
 
 impl Generator for Operations {
-    fn next(&mut self, _: Client, rng: &mut Random) -> Option<Op> {
+    fn next(&mut self, client: Client, rng: &mut Random) -> Option<Op> {
         if let Some(read) = self.keys.read_old_key(rng) {
             return Some(read);
         }
         let key = self.keys.pick(rng).name;
-        if rng.random_ratio(READS, 100) {
+        if client.must_read() || rng.random_ratio(READS, 100) {
             return Some(Op::new("read", key, Value::Null));
         }
         let (is_chain, seen) = (self.registers.len() % KEYS != KEYS - 1, Value::Null);

@@ -362,6 +362,24 @@ mod tests {
     }
 
     #[test]
+    fn a_client_that_must_read_gets_no_write_from_a_workload_that_has_reads() {
+        let client = partita_generator::Client {
+            process: 0,
+            seat: partita_generator::Client::READING_SEAT,
+        };
+        for workload in ALL.iter().filter(|it| it.functions().contains(&"read")) {
+            let (mut generator, mut rng) = (workload.generator(), partita_generator::random(1, "operations"));
+            for op in (0..300).filter_map(|_| generator.next(client, &mut rng)) {
+                assert!(
+                    object::signature(op.f).is_read_only,
+                    "{}: {op:?}",
+                    workload.name()
+                );
+            }
+        }
+    }
+
+    #[test]
     fn an_empty_history_falls_short_of_everything() {
         for workload in ALL {
             assert_eq!(

@@ -40,10 +40,10 @@ struct Operations {
 
 impl Generator for Operations {
     /// Every client writes: a reader would often take the turn of a transaction that could conflict.
-    fn next(&mut self, _client: Client, rng: &mut Random) -> Option<Op> {
+    fn next(&mut self, client: Client, rng: &mut Random) -> Option<Op> {
         let pair = self.pairs.pick(rng);
         let mut parts = read_each(&pair);
-        if rng.random_range(0..100) < READS {
+        if client.must_read() || rng.random_range(0..100) < READS {
             return Some(txn(parts));
         }
         self.last_value += 1;

@@ -39,6 +39,14 @@ pub struct Client {
 }
 
 impl Client {
+    /// The seat of a client that a fault keeps from writing for now. It is odd, as that of any reader.
+    pub const READING_SEAT: u32 = u32::MAX;
+
+    /// Whether it is to read now, even in a workload that has no readers.
+    pub fn must_read(self) -> bool {
+        self.seat == Client::READING_SEAT
+    }
+
     /// Whether it only reads, in workloads that have readers: every second client of a node does. A writer blocks once its
     /// node is cut off, so only a reader sees what a deposed leader still answers.
     pub fn only_reads(self) -> bool {

@@ -121,7 +121,7 @@ impl Worker {
                 _ = stop.wait_for(|&stop| stop) => break,
                 () = self.await_turn(&mut *process.client, pause.take()) => {}
             }
-            let mut asking = partita_generator::Client {
+            let asking = partita_generator::Client {
                 process: process.number,
                 seat,
             };
@@ -138,10 +138,11 @@ impl Worker {
             let invoked = match operations.allowed(asker) {
                 Allowed::AnythingAnew => continue,
                 Allowed::Nothing => Ok(Poll::Wait(REST)),
-                allowed => {
-                    asking.seat |= u32::from(allowed == Allowed::Reads);
-                    operations.invoke(asking, turn, node)
+                Allowed::Reads => {
+                    let seat = partita_generator::Client::READING_SEAT;
+                    operations.invoke(partita_generator::Client { seat, ..asking }, turn, node)
                 }
+                Allowed::Anything => operations.invoke(asking, turn, node),
             };
             let op = match invoked.context(CANNOT_RECORD)? {
                 Poll::Op(op) => op,
