@@ -6,6 +6,7 @@ use raft::storage::MemStorage;
 
 pub struct Node {
     pub raw: RawNode<MemStorage>,
+    config: Config,
     /// The committed entries that the library has handed out.
     unapplied: Vec<Entry>,
     /// While this is set, they wait, as for a busy thread.
@@ -15,10 +16,11 @@ pub struct Node {
 }
 
 impl Node {
-    fn start(id: u64, store: MemStorage) -> Self {
+    fn start(config: Config, store: MemStorage) -> Self {
         let logger = slog::Logger::root(slog::Discard, slog::o!());
         Self {
-            raw: RawNode::new(&Config::new(id), store, &logger).unwrap(),
+            raw: RawNode::new(&config, store, &logger).unwrap(),
+            config,
             unapplied: Vec::new(),
             applies_late: false,
             stores_late: false,
@@ -26,7 +28,12 @@ impl Node {
     }
 
     pub fn restart(&mut self) {
-        *self = Self::start(self.raw.raft.id, self.raw.store().clone());
+        self.restart_with(self.raw.store().clone());
+    }
+
+    /// Restarts the node after a crash that has left this on its disk.
+    pub fn restart_with(&mut self, disk: MemStorage) {
+        *self = Self::start(self.config.clone(), disk);
     }
 
     /// Stores, sends and applies as the library's documents teach. Returns the messages and the confirmed reads.
@@ -66,6 +73,10 @@ impl Node {
         }
     }
 
+    pub fn propose(&mut self, command: &str) {
+        self.raw.propose(Vec::new(), command.into()).unwrap();
+    }
+
     pub fn propose_change(&mut self, change_type: ConfChangeType, node_id: u64) {
         let change = ConfChange {
             change_type,
@@ -93,7 +104,18 @@ pub struct Cluster {
 impl Cluster {
     /// The voters have the default options and the ids from 1 on, and node 1 leads.
     pub fn new(voters: u64) -> Self {
-        let start = |id| Node::start(id, MemStorage::new_with_conf_state((1..=voters, [])));
+        Self::with_options(voters, &Config::default())
+    }
+
+    /// Like [`Cluster::new`], but every node has these options.
+    pub fn with_options(voters: u64, options: &Config) -> Self {
+        let start = |id| {
+            let config = Config {
+                id,
+                ..options.clone()
+            };
+            Node::start(config, MemStorage::new_with_conf_state((1..=voters, [])))
+        };
         let mut cluster = Self {
             nodes: (1..=voters).map(start).collect(),
             network: Vec::new(),
