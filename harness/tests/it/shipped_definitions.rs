@@ -28,6 +28,7 @@ fn shipped_definitions_are_listed_copied_and_explain_their_installation() {
     for name in [
         "kafka",
         "cassandra",
+        "ceph-mon",
         "consul",
         "vault",
         "mongodb",
@@ -107,6 +108,16 @@ fn expect(code: i32, line: &str) {
 fn consul_keeps_its_locks_and_may_be_asked_for_stale_reads() {
     expect(0, "consul --workload lock --nemesis kill:one --time-limit 10s");
     expect(1, "consul:stale --nemesis partition:isolate-one --time-limit 15s");
+}
+
+#[test]
+#[ignore = "second tier"]
+fn ceph_monitors_have_the_same_keys_after_one_was_replaced() {
+    let line = "ceph-mon --nemesis membership:remove-one --time-limit 15s";
+    if let Some((code, text)) = verdict(0, line) {
+        assert_eq!(code, 0, "{text}");
+        assert!(text.contains("3 nodes have the same state at position"), "{text}");
+    }
 }
 
 #[test]

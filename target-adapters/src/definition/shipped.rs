@@ -31,6 +31,7 @@ macro_rules! shipped {
 pub static SHIPPED: &[Shipped] = &[
     shipped!("kafka", "Client.java", "pom.xml"),
     shipped!("cassandra", "Client.java", "pom.xml"),
+    shipped!("ceph-mon", "client.py"),
     shipped!("consul"),
     shipped!("vault"),
     shipped!("mongodb", "client.py"),

@@ -1,0 +1,195 @@
+"""The client program for Ceph's monitors: one process for all clients, with a thread for each request.
+
+usage: client.py FOLDER, where the monitors have their admin sockets and their logs
+"""
+
+from __future__ import annotations
+
+import errno
+import hashlib
+import json
+import math
+import os
+import re
+import socket
+import sys
+import tempfile
+import threading
+import zlib
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import rados  # type: ignore[import-not-found]
+
+Message = dict[str, Any]
+
+FOLDER = Path(sys.argv[1])
+
+
+class NotSent(Exception):
+    """No command has left the client."""
+
+
+class Session:
+    """A connection of librados, which begins at the request's monitor. If that breaks, librados goes on to another by itself."""
+
+    def __init__(self, request: Message, patience_s: int) -> None:
+        self.first: str = request["node"]
+        self.log = tempfile.TemporaryFile()  # noqa: SIM115
+        options = {
+            # With a numeric address, librados does not ask the DNS for the monitors.
+            "mon_host_override": f"[v2:{request['address']}]",
+            "auth_client_required": "none",
+            "auth_cluster_required": "none",
+            "auth_service_required": "none",
+            "client_mount_timeout": "2",
+            "mon_client_hunt_interval": "0.5",
+            "rados_mon_op_timeout": str(patience_s),
+            "ms_async_op_threads": "1",
+            "log_file": f"/proc/self/fd/{self.log.fileno()}",
+            "log_to_file": "true",
+            "debug_monc": "1",
+        }
+        self.cluster = rados.Rados(conf=options)
+        try:
+            self.cluster.connect()
+        except rados.Error as error:
+            self.close()
+            raise NotSent(f"not connected: {error}") from error
+
+    def command(self, prefix: str, **arguments: str) -> bytes:
+        code, output, text = self.cluster.mon_command(json.dumps({"prefix": prefix, **arguments}), b"")
+        if code != 0:
+            raise OSError(-code, text or os.strerror(-code))
+        return bytes(output)
+
+    def monitor(self) -> str:
+        """Only the log of librados tells which monitor it talks to. There, the first has no name yet."""
+        found = re.findall(rb"found mon\.(?!noname)(\S+)", os.pread(self.log.fileno(), 1 << 16, 0))
+        return str(found[-1].decode()) if found else self.first
+
+    def close(self) -> None:
+        self.cluster.shutdown()
+        self.log.close()
+
+
+def ask_daemon(node: str, prefix: str) -> bytes:
+    """Sends a command to the admin socket, which works without a quorum and across every partition."""
+    with socket.socket(socket.AF_UNIX) as connection:
+        connection.settimeout(1)
+        connection.connect(str(FOLDER / f"{node}.asok"))
+        connection.sendall(json.dumps({"prefix": prefix}).encode() + b"\0")
+        with connection.makefile("rb") as reply:
+            return reply.read(int.from_bytes(reply.read(4), "big"))
+
+
+def paxos_version(node: str) -> int | None:
+    """No command gives a follower's last committed version, but each line of Paxos in its log has it, at least once a lease."""
+    with open(FOLDER / f"{node}.log", "rb") as log:
+        log.seek(max(0, log.seek(0, os.SEEK_END) - (1 << 15)))
+        since_start = log.read().rpartition(b"process ceph-mon, pid")[2]
+    versions = re.findall(rb"\.paxos\(paxos [\w-]+ c \d+\.\.(\d+)\)", since_start)
+    return int(versions[-1]) if versions else None
+
+
+def status(node: str) -> Message:
+    answer = json.loads(ask_daemon(node, "mon_status"))
+    members = [member["name"] for member in answer["monmap"]["mons"]]
+    return {"state": answer["state"], "epoch": answer["election_epoch"], "version": paxos_version(node), "members": members}
+
+
+def checksum(session: Session, node: str) -> Message:
+    """Sums up the monitor's own copy of all keys, if its version is the same before and after."""
+    ask_daemon(node, "log flush")
+    version = paxos_version(node)
+    keys = session.command("config-key dump")
+    ask_daemon(node, "log flush")
+    if version is None or version != paxos_version(node) or session.monitor() != node:
+        raise OSError("the version or the monitor has changed meanwhile")
+    return {"version": version, "sum": zlib.crc32(keys)}
+
+
+def administer(request: Message) -> Any:
+    if request["f"] == "status":
+        return status(request["node"])
+    # A change that waited on could take effect after Partita has begun the next.
+    with closing(Session(request, math.ceil(request["timeout_ms"] / 1000))) as session:
+        if request["f"] == "checksum":
+            return checksum(session, request["node"])
+        if request["f"] == "remove":
+            session.command("mon remove", name=request["value"])
+        else:
+            session.command("mon add", **request["value"])
+        return None
+
+
+def operate(session: Session, request: Message) -> Any:
+    key, value = f"test/{request['key']}/", json.dumps(request["value"])
+    match request["object"], request["f"]:
+        case "set", "add":
+            session.command("config-key set", key=f"{key}{hashlib.sha256(value.encode()).hexdigest()[:16]}", val=value)
+        case "set", "read":
+            return [json.loads(element) for element in json.loads(session.command("config-key dump", key=key)).values()]
+        case "register", "write":
+            session.command("config-key set", key=key, val=value)
+        case "register", "read":
+            try:
+                return json.loads(session.command("config-key get", key=key))
+            except OSError as error:
+                if error.errno != errno.ENOENT:
+                    raise
+    return None
+
+
+class Clients:
+    """Keeps each client's session between its operations. During one it is lent out, since librados must not be shut down then."""
+
+    def __init__(self) -> None:
+        self.lock = threading.Lock()
+        self.idle: dict[str, Session] = {}
+        self.closed: set[str] = set()
+
+    def perform(self, request: Message) -> Message:
+        client = request["client"]
+        with self.lock:
+            session = self.idle.pop(client, None)
+            if request["f"] == "close":
+                self.closed.add(client)
+            elif request["f"] == "open":
+                self.closed.discard(client)
+        try:
+            if request["f"] == "close":
+                return {}
+            session = session or Session(request, patience_s=10)
+            value = None if request["f"] == "open" else operate(session, request)
+            node = session.monitor()
+            # After an error, or an answer from another monitor, the client begins again at its own.
+            with self.lock:
+                if node == request["node"] and client not in self.closed:
+                    self.idle[client], session = session, None
+            return {"value": value, "node": node}
+        finally:
+            if session:
+                threading.Thread(target=session.close, daemon=True).start()
+
+
+def serve(clients: Clients, request: Message, output: threading.Lock) -> None:
+    answer: Message = {"id": request["id"], "type": "ok"}
+    try:
+        answer.update(clients.perform(request) if "client" in request else {"value": administer(request)})
+    except (NotSent, OSError, ValueError, rados.Error) as error:
+        is_failure = isinstance(error, NotSent) or request["f"] == "read"
+        answer.update(type="fail" if is_failure else "info", error=str(error))
+    with output:
+        print(json.dumps(answer), flush=True)
+
+
+def main() -> None:
+    clients, output = Clients(), threading.Lock()
+    for line in sys.stdin:
+        threading.Thread(target=serve, args=(clients, json.loads(line), output), daemon=True).start()
+
+
+if __name__ == "__main__":
+    main()
