@@ -117,7 +117,7 @@ fn a_node_that_is_to_get_only_reads_gets_no_write_while_the_others_do() {
     let meanwhile = Vec::from_iter(history.operations().filter(|it| cut.contains(&it.invoked.time)));
     // Ten workers are dealt to three nodes in turn.
     let is_of_n1 = |it: &&Operation<'_>| (it.process % 10).is_multiple_of(3);
-    let (of_n1, of_others): (Vec<_>, Vec<_>) = meanwhile.iter().partition(is_of_n1);
+    let (of_n1, of_others): (Vec<&Operation<'_>>, Vec<_>) = meanwhile.iter().partition(is_of_n1);
     assert!(!of_n1.is_empty() && of_n1.iter().all(|it| it.f == "read"));
     assert!(of_others.iter().any(|it| it.f == "append"));
 }
