@@ -83,15 +83,18 @@ pub(super) fn is_possible(space: &SearchSpace) -> bool {
 }
 
 pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
-    let changes = Vec::from_iter(
+    let mut changes = Vec::from_iter(
         CHANGES
             .iter()
             .filter(|it| it.fault.is_none_or(|it| space.may_aim(it.0))),
     );
+    // A hunt has few of these runs. So the first has only the likeliest change and order, which `etcd-confirms-late-read` needs.
+    let mostly = if turn.number == 0 { 1.0 } else { MOSTLY };
+    changes.truncate(if turn.number == 0 { 1 } else { CHANGES.len() });
     let (mut faults, mut at_ms) = (Vec::new(), first_ms(space.load_ms));
     while at_ms < RUN_TIMES * space.load_ms {
         let change = changes.choose_weighted(rng, |it| it.weight).ok()?;
-        faults.extend(round(rng, space, change, turn.election_ms, &mut at_ms));
+        faults.extend(round(rng, space, (change, mostly), turn.election_ms, &mut at_ms));
     }
     Some(Schedule {
         nodes: space.clusters.first()?.0,
@@ -109,13 +112,13 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
 fn round(
     rng: &mut Random,
     space: &SearchSpace,
-    change: &Change,
+    (change, mostly): (&Change, f64),
     election_ms: u64,
     at_ms: &mut u64,
 ) -> Vec<PlannedFault> {
     let time = |rng: &mut Random, elections| in_elections(rng, elections, election_ms);
     let ((link, others), mut faults) = (change.links, Vec::new());
-    if space.may_aim("delay") && rng.random_bool(MOSTLY) {
+    if space.may_aim("delay") && rng.random_bool(mostly) {
         let delay_ms = time(rng, DELAY).clamp(1, DELAY_MS_MAX);
         let began_ms = *at_ms;
         *at_ms += delay_ms + rng.random_range(0..=delay_ms);
@@ -124,16 +127,16 @@ fn round(
     }
     // In the order of their healing, each with its beginning. Messages are late only if they come after the change.
     let mut parts = Vec::from_iter(change.fault.map(|(fault, victim)| (fault, victim, *at_ms)));
-    if change.isolates && space.may_aim("reject") && rng.random_bool(MOSTLY) {
+    if change.isolates && space.may_aim("reject") && rng.random_bool(mostly) {
         parts.push(("reject", "clients<>leader", at_ms.saturating_sub(time(rng, STEP))));
     }
     // Clients that come back while their node is still away might as well have stayed.
-    if !rng.random_bool(MOSTLY) {
+    if !rng.random_bool(mostly) {
         parts.shuffle(rng);
     }
     parts.push(("hold", link, *at_ms));
     if change.isolates {
-        let place = if rng.random_bool(MOSTLY) {
+        let place = if rng.random_bool(mostly) {
             parts.len()
         } else {
             rng.random_range(0..parts.len())

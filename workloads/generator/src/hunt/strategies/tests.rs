@@ -147,14 +147,14 @@ fn each_kind_of_hunt_soon_has_all_its_strategies() {
         ),
         (
             of_five(),
-            "common-bugs members late-messages members snapshots laggard crash-points random members reactive",
+            "common-bugs late-messages members members snapshots laggard crash-points random late-messages members",
         ),
         (
             SearchSpace {
                 checks_invariants: true,
                 ..of_five()
             },
-            "common-bugs members late-messages reactive members snapshots laggard crash-points random",
+            "common-bugs late-messages members reactive members snapshots laggard crash-points random",
         ),
     ] {
         let expected = Vec::from_iter(expected.split(' '));
