@@ -128,7 +128,8 @@ pub fn with_variables(
 ) -> Result<&'static dyn Target, String> {
     let Some(copy) = target.facts().definition else {
         return etcd::with_variables(target.name(), &values)
-            .ok_or("only a definition and etcd have variables")?;
+            .or_else(|| nats::with_variables(target.name(), &values))
+            .ok_or("only a definition, etcd and NATS have variables")?;
     };
     Ok(definition::with_variables(target.name(), copy, values)?)
 }

@@ -143,6 +143,8 @@ impl Target for MariaDb {
         needs_own_addresses: self.is_cluster,
         start_limit: crate::server_launcher_common::FIRST_START_LIMIT,
         recovery_limit: if self.is_cluster { CLUSTER_START_LIMIT } else { crate::DEFAULT_LIMIT },
+        // `ER_NO_SUCH_TABLE`, `ER_NO_SUCH_TABLE_IN_ENGINE` and `ER_BAD_DB_ERROR`.
+        denials: &["error 1146:", "error 1932:", "error 1049:"],
         // A node without data gets all of it from another.
         administers: if self.is_cluster { &[Capability::EmptyDisks] } else { &[] },
     }

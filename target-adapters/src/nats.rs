@@ -29,10 +29,13 @@ mod protocol;
 mod replica_messages;
 mod server_names;
 mod status_observer;
+mod variables;
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, LazyLock, OnceLock};
 use std::time::Duration;
 
@@ -40,7 +43,7 @@ use administrator::NatsAdministrator;
 use client::NatsClient;
 use connection::{Connection, OPERATOR, Reply};
 use partita_history::object::{LIST, LOG, REGISTER};
-use partita_target::Url;
+use partita_target::{EventLogs, ProcessEnv, SnapshotEvidence, Url};
 use serde::Deserialize;
 use serde_json::json;
 use server_names::ServerNames;
@@ -59,34 +62,44 @@ pub(crate) struct Nats {
     summary: &'static str,
     /// Whether servers sync each write. By default they sync every two minutes.
     is_synced: bool,
+    /// How many messages the stream keeps of each subject; `None` for all.
+    history: Option<u32>,
     /// Only the instance for a cluster has them.
     names: Option<Arc<ServerNames>>,
     /// The cluster's folder that no fault touches.
     shared: Option<PathBuf>,
     /// The version of a program that was started, and that syncs less than this variant promises.
     half_synced: OnceLock<String>,
+    /// Whether a program was started that [may be mute](MAY_START_MUTE).
+    may_start_mute: AtomicBool,
 }
 
 pub(crate) static PLAIN: Nats = Nats {
     name: "nats",
     summary: "NATS JetStream 2.9 or later (Debian: apt-get install nats-server; another version: --binary PATH)",
     is_synced: false,
+    history: None,
     names: None,
     shared: None,
     half_synced: OnceLock::new(),
+    may_start_mute: AtomicBool::new(false),
 };
 
 pub(crate) static SYNCED: Nats = Nats {
     name: "nats-synced",
     summary: "NATS JetStream 2.10 or later with `sync_interval: always`, so no power cut may lose a message (--binary PATH)",
     is_synced: true,
+    history: None,
     names: None,
     shared: None,
     half_synced: OnceLock::new(),
+    may_start_mute: AtomicBool::new(false),
 };
 
 /// The stream, and the first word of all its subjects.
 const STREAM: &str = "partita";
+/// Only the leader of all servers says this, of a stream that it has assigned to none (`jetstream_api.go`, `jsStreamInfoRequest`).
+const NO_STREAM: &str = "stream not found (10059)";
 /// JetStream's limit on the replicas of a stream.
 const COPIES_MAX: usize = 5;
 const PACKAGE: &str = "nats-server";
@@ -98,8 +111,21 @@ const CONFIGURATION: &str = "nats.conf";
 const SYNCS_SINCE: [u32; 2] = [2, 10];
 /// The first in which that reaches Raft's logs and votes. Earlier ones are still worth testing.
 const SYNCS_RAFT_SINCE: [u32; 3] = [2, 10, 23];
+/// In these releases, the goroutine that sends Raft's messages may look up the system account before that is stored (`sendq.go`,
+/// `internalLoop`; `server.go`, `setSystemAccount`). The process then follows its leader, but never answers or votes. The race needs a
+/// second thread, so these servers get only one.
+const MAY_START_MUTE: std::ops::Range<&[u32]> = &[2, 10, 23]..&[2, 11];
 /// Operations a second on lists. A read takes a request for each item.
 const LIST_RATE: f64 = 200.0;
+
+/// The target of this name with these values for its variables; `None` if it is not NATS.
+pub(crate) fn with_variables(
+    name: &str,
+    values: &BTreeMap<String, String>,
+) -> Option<Result<&'static dyn Target, String>> {
+    let usual = [&PLAIN, &SYNCED].into_iter().find(|it| it.name == name)?;
+    Some(variables::history(values).map(|history| &*Box::leak(Box::new(usual.copy(history))) as _))
+}
 
 impl Nats {
     /// Without `sync_interval: always`, NATS syncs every two minutes and says that a power cut may lose messages.
@@ -123,6 +149,16 @@ impl Target for Nats {
         needs_own_addresses: true,
         administers: &[Capability::Members, Capability::Leadership, Capability::EmptyDisks],
         named_faults: &["lost-disk"],
+        denials: &[NO_STREAM],
+        // The names of the stream's Raft groups begin with `S-`.
+        event_logs: EventLogs {
+            candidate: Some(r" - S-\S+\] Sending out voteRequest \{term:([0-9]+)"),
+            vote: Some(r" - S-\S+\] Sending a voteResponse .* granted:true"),
+            truncation: Some(r" - S-\S+\] Truncating and repairing WAL"),
+        },
+        // A snapshot has no messages. A replica logs this when it has one, and begins to fetch them (`raft.go`, `PauseApply`).
+        snapshot_evidence: Some(SnapshotEvidence::Log("Pausing our apply channel")),
+        variables: &*variables::VARIABLES,
         run_defaults: self.run_defaults(),
     }
 
@@ -136,7 +172,12 @@ impl Target for Nats {
     }
 
     fn for_cluster(&self, options: &Options) -> Option<Arc<dyn Target>> {
-        Some(self.instance(Some(options.directory.join("shared"))))
+        // A list or a log is all messages of its subject.
+        let history = self.history.filter(|_| options.object == REGISTER.name);
+        Some(
+            self.copy(history)
+                .instance(Some(options.directory.join("shared"))),
+        )
     }
 
     fn run_defaults_for(&self, object: &str) -> RunDefaults {
@@ -186,6 +227,9 @@ impl Target for Nats {
         if self.is_synced && release(program).as_slice() < SYNCS_RAFT_SINCE.as_slice() {
             let _ = self.half_synced.set(program.version.clone());
         }
+        if MAY_START_MUTE.contains(&release(program).as_slice()) {
+            self.may_start_mute.store(true, Relaxed);
+        }
         let others = cluster.iter().filter(|other| *other != node);
         let routes: Vec<_> = others.map(|other| format!("nats://{}", other.peer)).collect();
         let mut command = vec![program.path.display().to_string()];
@@ -204,8 +248,17 @@ impl Target for Nats {
             option("routes", routes.join(","));
             command.push("--no_advertise".into());
         }
-        command.push("--jetstream".into());
+        // Only the lines for debugging tell of Raft's events.
+        command.extend(["--jetstream".into(), "--debug".into()]);
         command
+    }
+
+    fn surroundings(&self, _: &[Node], _: &Node, _: &Path) -> ProcessEnv {
+        let mut surroundings = ProcessEnv::default();
+        if self.may_start_mute.load(Relaxed) {
+            surroundings.environment.insert("GOMAXPROCS".into(), "1".into());
+        }
+        surroundings
     }
 
     fn remarks(&self) -> Vec<Remark> {
@@ -226,7 +279,7 @@ impl Target for Nats {
         timeout: Duration,
     ) -> BoxFuture<'a, Result<(), String>> {
         Box::pin(async move {
-            tokio::time::timeout(timeout, make_stream(cluster, source))
+            tokio::time::timeout(timeout, make_stream(cluster, source, timeout, self.history))
                 .await
                 .map_err(|_| "the stream could not be created: timed out".to_owned())?
         })
@@ -239,7 +292,9 @@ impl Target for Nats {
         name: &str,
         options: ClientOptions,
     ) -> Result<Box<dyn Client>, ClientError> {
-        Ok(NatsClient::new(cluster[node].client, name, options.object).into_client(options.timeout))
+        Ok(NatsClient::new(cluster[node].client, name, options.object)
+            .forgetting(self.history.is_some())
+            .into_client(options.timeout))
     }
 
     fn observer(
@@ -266,13 +321,22 @@ impl Target for Nats {
 }
 
 impl Nats {
-    fn instance(&self, shared: Option<PathBuf>) -> Arc<dyn Target> {
-        let names = Some(Arc::default());
-        Arc::new(Nats {
-            names,
-            shared,
+    fn copy(&self, history: Option<u32>) -> Nats {
+        Nats {
+            history,
+            names: None,
+            shared: None,
             half_synced: OnceLock::new(),
+            may_start_mute: AtomicBool::new(false),
             ..*self
+        }
+    }
+
+    fn instance(&self, shared: Option<PathBuf>) -> Arc<dyn Target> {
+        Arc::new(Nats {
+            names: Some(Arc::default()),
+            shared,
+            ..self.copy(self.history)
         })
     }
 
@@ -320,7 +384,12 @@ impl std::fmt::Display for ApiError {
     }
 }
 
-async fn make_stream(cluster: &[Node], source: Option<IpAddr>) -> Result<(), String> {
+async fn make_stream(
+    cluster: &[Node],
+    source: Option<IpAddr>,
+    timeout: Duration,
+    history: Option<u32>,
+) -> Result<(), String> {
     #[derive(Deserialize)]
     struct Created {
         error: Option<ApiError>,
@@ -332,12 +401,20 @@ async fn make_stream(cluster: &[Node], source: Option<IpAddr>) -> Result<(), Str
         ));
     }
     let first = cluster.first().ok_or("there are no nodes")?;
+    // Without a leader nobody answers, and the request would use up its timeout.
+    let http = http::client(timeout, source).map_err(|error| error.to_string())?;
+    if cluster.len() > 1
+        && (monitoring::ask(&http, first).await).is_ok_and(|it| it.meta_cluster.leader.is_empty())
+    {
+        return Err("the stream could not be created: the servers have no leader".into());
+    }
     let configuration = json!({
         "name": STREAM,
         "subjects": [format!("{STREAM}.>")],
         "storage": "file",
         "num_replicas": cluster.len(),
         "allow_direct": true,
+        "max_msgs_per_subject": history.map_or(-1, i64::from),
     });
     let subject = format!("$JS.API.STREAM.CREATE.{STREAM}");
     let asked = async {
@@ -396,6 +473,39 @@ mod tests {
             let (options, data) = (Options::default(), Path::new("/data"));
             instance.command(&program, &options, &cluster, &cluster[0], data, Start::Member);
             assert_eq!(instance.remarks().len(), hints, "{}", program.version);
+        }
+    }
+
+    #[test]
+    fn only_a_release_that_may_start_mute_is_kept_to_one_thread() {
+        let cluster = crate::tests::cluster();
+        for (version, is_kept) in [
+            ("2.10.22", false),
+            ("2.10.24", true),
+            ("2.10.27", true),
+            ("2.11.0", false),
+        ] {
+            let (path, version) = (PROGRAM.into(), format!("NATS {version}"));
+            let (program, instance, data) = (
+                Program { path, version },
+                PLAIN.instance(None),
+                Path::new("/data"),
+            );
+            instance.command(
+                &program,
+                &Options::default(),
+                &cluster,
+                &cluster[0],
+                data,
+                Start::Member,
+            );
+            let environment = instance.surroundings(&cluster, &cluster[0], data).environment;
+            assert_eq!(
+                environment.contains_key("GOMAXPROCS"),
+                is_kept,
+                "{}",
+                program.version
+            );
         }
     }
 

@@ -98,6 +98,8 @@ impl Target for Postgres {
         needs_own_addresses: self.patroni.is_some(),
         start_limit: crate::server_launcher_common::FIRST_START_LIMIT,
         recovery_limit: if self.patroni.is_some() { patroni::LIMIT } else { crate::DEFAULT_LIMIT },
+        // `undefined_table` and `invalid_catalog_name`.
+        denials: &["(42P01)", "(3D000)"],
         // PostgreSQL's "read uncommitted" is the same as "read committed".
         isolations: &["serializable", "repeatable-read", "read-committed"],
         reads_locally: true,

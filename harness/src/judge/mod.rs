@@ -110,7 +110,7 @@ pub(crate) fn judge(
     let mut summary = judgement.summary;
     if let Some(analysis) = explained.first {
         // The check of the workload's model comes first.
-        summary.checks[0] = analysis;
+        summary.checks[0] = checks::recovery::unless_data_is_gone(evidence, analysis);
         summary = verdict::weigh(summary, &judgement.doubts);
     }
     replies::quote(&mut summary.checks, history, run);

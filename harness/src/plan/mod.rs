@@ -157,6 +157,8 @@ pub(crate) struct Plan {
     pub(crate) lasting_error: Option<String>,
     /// In such a trial: whether work may stand still only briefly.
     pub(crate) is_impatient: bool,
+    /// When the time of its hunt is over. From then on, a long wait for the cluster to recover ends without a result.
+    pub(crate) hunt_ends: Option<std::time::SystemTime>,
     /// Whether it is the control of another run, with one client in all phases.
     pub(crate) is_control: bool,
     /// Whether it was read from the file in which shrinking has left it.

@@ -123,6 +123,7 @@ impl Plan {
             until: None,
             lasting_error: None,
             is_impatient: false,
+            hunt_ends: None,
             is_control: false,
             is_shrunk: false,
             crash_points: options.crash_points.clone(),

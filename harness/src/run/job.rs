@@ -5,6 +5,7 @@
 //! the option itself: its standard input is its channel to the supervisor, and its job holds no secret.
 
 use std::path::PathBuf;
+use std::time::SystemTime;
 
 use anyhow::{Context, anyhow};
 use partita_nemesis::crash_points::CrashPoints;
@@ -42,6 +43,8 @@ pub(crate) struct Job {
     pub(crate) is_control: bool,
     /// See [`Plan::election_ms`].
     pub(crate) election_ms: Option<u64>,
+    /// See [`Plan::hunt_ends`].
+    pub(crate) hunt_ends: Option<SystemTime>,
     /// The crash points from which the run of a hunt goes on, in place of those in its plan.
     pub(crate) crash_points: Option<CrashPoints>,
 }
@@ -85,6 +88,7 @@ impl Job {
             plan.continue_search(earlier.clone());
         }
         plan.election_ms = self.election_ms;
+        plan.hunt_ends = self.hunt_ends.filter(|_| !plan.virtual_time);
         plan.until = self.until;
         plan.lasting_error.clone_from(&self.lasting_error);
         plan.is_impatient = self.is_impatient;

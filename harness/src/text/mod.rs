@@ -11,4 +11,5 @@ pub(crate) mod documented_formats;
 pub(crate) mod html_builder;
 #[cfg(target_os = "linux")]
 pub(crate) mod log_templates;
+pub(crate) mod refusals;
 pub(crate) mod units;

@@ -22,6 +22,8 @@ pub(crate) struct Suppression {
     pub(crate) family: String,
     pub(crate) object: String,
     pub(crate) message: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) refusal: String,
     pub(crate) functions: Vec<String>,
     pub(crate) anomalies: Vec<String>,
     /// The trigger, and others that count as the same.
@@ -62,7 +64,7 @@ pub(crate) fn read(path: &Path) -> anyhow::Result<Vec<Suppression>> {
         text => {
             let suppressions = toml::from_str::<File>(&text?)?.known;
             for (number, it) in (1..).zip(&suppressions) {
-                let texts = [&it.check, &it.family, &it.object, &it.message];
+                let texts = [&it.check, &it.family, &it.object, &it.message, &it.refusal];
                 ensure!(
                     texts
                         .into_iter()
@@ -106,6 +108,7 @@ impl Suppression {
             family,
             object,
             message,
+            refusal,
             functions,
         } = case.signature.clone();
         // A case that an earlier version has stored has only its names.
@@ -119,6 +122,7 @@ impl Suppression {
             family,
             object,
             message,
+            refusal,
             functions,
             anomalies,
             trigger: case.is_proved().then(|| case.trigger.clone()),
@@ -144,13 +148,15 @@ impl Suppression {
             (&self.check, &it.check),
             (
                 &self.family,
-                if self.family == LOST_OR_STALE && it.is_lost_or_stale() {
+                if self.family == LOST_OR_STALE && it.is_lost_or_stale() || self.family == case.former_family
+                {
                     &self.family
                 } else {
                     &it.family
                 },
             ),
             (&self.object, &case.object),
+            (&self.refusal, &it.refusal),
             (
                 &self.message,
                 if self.message == case.former_message {
@@ -208,6 +214,7 @@ impl Suppression {
     /// What can't fail any more, if this hides a whole class of bugs.
     pub(crate) fn switches_off(&self) -> Option<String> {
         if !self.functions.is_empty()
+            || !self.refusal.is_empty()
             || !self.anomalies.is_empty()
             || self.unrepeated
             || self.triggers().flatten().any(|it| !matches!(it, Need::Call(_)))

@@ -46,6 +46,9 @@ pub(crate) struct Case {
     /// If earlier versions gave it another signature: the message of that, by which their suppressions go.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub(crate) former_message: String,
+    /// If earlier versions counted it as a part of another violation: the family of that, by which their suppressions go.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) former_family: String,
     /// Both follow from the signature, and are stored for the readers of `--json`.
     pub(crate) symptom: String,
     pub(crate) is_telling: bool,
@@ -118,6 +121,7 @@ impl Case {
             (it.signature.check.is_empty()
                 || it.signature == self.signature
                 || it.signature.family == signature::LOST_OR_STALE
+                || self.signature.adds_cause_to(&it.signature)
                 || former.as_ref() == Some(&it.signature))
                 && it.is_proved() >= self.is_proved()
                 && it.is_simulated == self.is_simulated

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use partita_history::{clock, counted, printable};
+use partita_stored_run::evidence::recovery_failure::RecoveryCause;
 use partita_stored_run::{CheckKind, RunFile};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
@@ -54,9 +55,9 @@ impl Case {
     pub(crate) fn name(&self) -> String {
         match (self.signature.kind(), &*self.signature.family) {
             // The stored names of these lack their subject, which varies.
-            (CheckKind::Recovery, LAGGING) => "no recovery: a replica stays behind".into(),
+            (CheckKind::Recovery, LAGGING) => self.failed_recovery(RecoveryCause::StuckReplica.words()),
             (CheckKind::Recovery, _) if !self.signature.message.is_empty() => {
-                format!("no recovery: {}", self.signature.message)
+                self.failed_recovery(&self.signature.message)
             }
             (CheckKind::Recovery, UNAVAILABLE) => {
                 "no recovery: a node or an operation stays unavailable".into()
@@ -66,6 +67,13 @@ impl Case {
                 .crash()
                 .or_else(|| self.reported_as.clone())
                 .unwrap_or_else(|| self.anomalies.join(" or ")),
+        }
+    }
+
+    fn failed_recovery(&self, cause: &str) -> String {
+        match &*self.signature.refusal {
+            "" => format!("no recovery: {cause}"),
+            refusal => format!("no recovery: {cause} (`{refusal}`)"),
         }
     }
 

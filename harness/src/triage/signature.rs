@@ -6,6 +6,7 @@
 
 use partita_checker::{Analysis, Anomaly, AnomalyFamily, Model};
 use partita_stored_run::CheckKind;
+use partita_stored_run::evidence::recovery_failure::RecoveryCause;
 use serde::{Deserialize, Serialize};
 
 /// All checks of what clients saw count as one, since one loss can fail those of several models.
@@ -37,8 +38,11 @@ pub(crate) struct Signature {
     pub(crate) family: String,
     /// Only for [`HISTORY`]: a node crashes in the same way under any workload.
     pub(crate) object: String,
-    /// That of a crash, without what varies, or that of an assertion.
+    /// That of a crash, without what varies, that of an assertion, or the cause of a failed recovery.
     pub(crate) message: String,
+    /// The words with which a cluster refuses that has not recovered, without what varies.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub(crate) refusal: String,
     /// The top of the stack of a crash.
     pub(crate) functions: Vec<String>,
 }
@@ -108,6 +112,15 @@ impl Signature {
         self == other || self.is_lost_or_stale() && other.is_lost_or_stale() && self.object == other.object
     }
 
+    /// Whether it is that of a failed recovery, and `earlier` is the same without its cause or its refusal. Earlier versions stored such.
+    pub(crate) fn adds_cause_to(&self, earlier: &Signature) -> bool {
+        self.kind() == CheckKind::Recovery
+            && (&self.check, &self.family) == (&earlier.check, &earlier.family)
+            && earlier.refusal.is_empty()
+            && (earlier.message.is_empty() && self.family == UNAVAILABLE
+                || earlier.message == self.message && !self.message.is_empty())
+    }
+
     /// Whether few bugs have it. Many lose a write, but few send a progress notification early.
     pub(crate) fn is_telling(&self) -> bool {
         let is_of_watches = |it| matches!(it, AnomalyFamily::SkippedEvent | AnomalyFamily::MisplacedProgress);
@@ -121,24 +134,31 @@ impl Signature {
     /// Whether a correct system can have it too, on a busy machine or with too few nodes.
     pub(crate) fn is_incidental(&self) -> bool {
         use CheckKind::*;
-        matches!(
-            self.kind(),
-            Recovery
-                | Outage
-                | ReplicaProgress
-                | StableLeader
-                | Availability
-                | Messages
-                | MedianLatency
-                | StableLatency
-        )
+        self.message != RecoveryCause::DataGone.words()
+            && matches!(
+                self.kind(),
+                Recovery
+                    | Outage
+                    | ReplicaProgress
+                    | StableLeader
+                    | Availability
+                    | Messages
+                    | MedianLatency
+                    | StableLatency
+            )
     }
 
     /// Its fields in one line.
     pub(crate) fn line(&self) -> String {
-        let fields = [&self.check, &self.family, &self.object, &self.message]
-            .into_iter()
-            .chain(&self.functions);
+        let fields = [
+            &self.check,
+            &self.family,
+            &self.object,
+            &self.message,
+            &self.refusal,
+        ]
+        .into_iter()
+        .chain(&self.functions);
         Vec::from_iter(fields.filter(|it| !it.is_empty()).cloned()).join(", ")
     }
 }

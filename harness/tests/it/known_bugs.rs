@@ -138,6 +138,36 @@ fn nats_loses_in_a_power_cut_what_it_acknowledged() {
 }
 
 #[test]
+#[ignore = "second tier: a real system"]
+fn a_stream_that_nats_denies_is_lost_data_and_its_history_has_not_passed() {
+    use std::os::unix::fs::PermissionsExt;
+
+    let _turn = turn();
+    if !nats_can_be_tested() {
+        return;
+    }
+    let runs = Folder::new();
+    let (server, schedule) = (runs.path().join("server"), runs.path().join("schedule.toml"));
+    // The last of two values counts, so each process has an empty store.
+    let script = "#!/bin/sh\nexec /usr/sbin/nats-server \"$@\" --store_dir \"store-$$\"\n";
+    std::fs::write(&server, script).unwrap();
+    std::fs::set_permissions(&server, std::fs::Permissions::from_mode(0o755)).unwrap();
+    std::fs::write(
+        &schedule,
+        "[[schedule]]\nfaults = ['kill:all']\nat_ms = 3000\nfor_ms = 200",
+    )
+    .unwrap();
+    let (server, schedule) = (server.to_str().unwrap(), schedule.to_str().unwrap());
+    let arguments = ["--time-limit", "4s", "--binary", server, "--schedule", schedule];
+    let told = json(&nats(1, runs.path(), &arguments));
+    assert_eq!(
+        told["violations"][0]["name"], "no recovery: acknowledged data is gone",
+        "{told}"
+    );
+    assert_eq!(told["checks"][0]["verdict"], "not-exercised", "{told}");
+}
+
+#[test]
 #[ignore = "second tier"]
 fn nats_is_linearizable_while_nothing_happens() {
     let _turn = turn();

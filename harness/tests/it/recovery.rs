@@ -90,11 +90,27 @@ const CAUSE: &str = "after `kill` of n2 at ";
 
 #[test]
 fn a_node_that_turns_read_only_is_found_though_its_clients_move_to_others() {
-    let story = ["n2 has served no `write` since ", CAUSE, "read-only"];
+    let story = [
+        "a node does not serve: n2 has served no `write` since ",
+        CAUSE,
+        "read-only",
+    ];
     expect(
         "read-only",
         &[CALLS],
         &["--workload", "plain-register"],
+        "invalid",
+        &story,
+    );
+}
+
+#[test]
+fn a_table_that_every_node_denies_is_lost_data() {
+    let story = ["acknowledged data is gone: ", CAUSE, "no such table"];
+    expect(
+        "lost-table",
+        &[CALLS, "gone = 'no such table'", STATUS],
+        &[],
         "invalid",
         &story,
     );

@@ -56,6 +56,8 @@ def perform(f, key, argument):
         return 503, "read-only"
     if flaw == "lost-shard" and Path(shared, "restarted").exists() and f == "write" and key in ("r1", "r2"):
         return 409, "the shard is read-only"
+    if flaw == "lost-table" and Path(shared, "restarted").exists():
+        return 503, "no such table"
     with log.open("a") as locked:
         fcntl.flock(locked, fcntl.LOCK_EX)
         file = Path(shared, key)

@@ -39,7 +39,9 @@ impl Cluster {
         }
     }
 
-    pub(crate) fn is_parked(&self, node: usize) -> bool {
+    /// Whether a stand-in runs in the place of a node that waits to be added again.
+    #[doc(hidden)]
+    pub fn is_parked(&self, node: usize) -> bool {
         self.command(node).is_some_and(|it| it.is_stand_in())
     }
 

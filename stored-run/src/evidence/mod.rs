@@ -22,7 +22,7 @@ pub use self::crashes::{Crash, LoggedError, RACE, UnpromisedKill};
 pub use self::doubt::{Doubt, NEVER_RIGHT};
 use self::expected::Expected;
 pub use self::failed_reads::FailedReads;
-use self::recovery_failure::RecoveryFailure;
+use self::recovery_failure::{RecoveryCause, RecoveryFailure};
 pub use self::settling::{Restart, Settling};
 use crate::{CheckOutcome, EndReason, FORMAT, Site, Summary};
 
@@ -154,6 +154,9 @@ pub struct Tried {
 pub struct Recovery {
     /// Why the run ended during it, if it did.
     pub cut_short: Option<EndReason>,
+    /// Whether that was because its hunt had no more time to wait for the cluster.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_overdue: bool,
     /// From when a success shows that the system has recovered, if not from the end of the last fault.
     pub since: Option<u64>,
     /// Why the cluster did not recover.
@@ -267,6 +270,11 @@ impl Recovery {
             unsettled: Some("the run ended before its final reads were done".into()),
             ..Recovery::default()
         }
+    }
+
+    /// Whether the nodes themselves say that data is gone. No slow machine explains that, and no wait mends it.
+    pub fn is_data_gone(&self) -> bool {
+        (self.failures.iter()).any(|it| it.cause == Some(RecoveryCause::DataGone))
     }
 
     /// Whether the cluster has not recovered only because a replica stays behind.

@@ -12,6 +12,73 @@ const PANIC_MAX: usize = 300;
 /// Of how many disks the losses are told.
 const LOSSES_MAX: usize = 3;
 
+/// Why a cluster has not recovered. Real runs and simulations have the same causes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+#[serde(into = "&str", try_from = "String")]
+pub enum RecoveryCause {
+    /// Every node denies the stream, table or queue to which writes were acknowledged.
+    DataGone,
+    NoLeader,
+    LeaderDoesNotServe,
+    /// Only a simulation tries an append while nothing else happens.
+    LoneAppendUnanswered,
+    /// For a system without a leader.
+    NoNodeServes,
+    NodeDoesNotServe,
+    /// A node knows no leader or another one, or leads as well.
+    LeaderNotFollowed,
+    MemberNotRestored,
+    /// A node lacks a member that the leader lists.
+    MembersDiffer,
+    StuckReplica,
+}
+
+impl RecoveryCause {
+    const ALL: [Self; 10] = [
+        Self::DataGone,
+        Self::NoLeader,
+        Self::LeaderDoesNotServe,
+        Self::LoneAppendUnanswered,
+        Self::NoNodeServes,
+        Self::NodeDoesNotServe,
+        Self::LeaderNotFollowed,
+        Self::MemberNotRestored,
+        Self::MembersDiffer,
+        Self::StuckReplica,
+    ];
+
+    /// Stored runs and suppressions have these words, so they must not change.
+    pub const fn words(self) -> &'static str {
+        match self {
+            Self::DataGone => "acknowledged data is gone",
+            Self::NoLeader => "no node leads",
+            Self::LeaderDoesNotServe => "a leader does not serve",
+            Self::LoneAppendUnanswered => "a lone append is not answered",
+            Self::NoNodeServes => "no node serves",
+            Self::NodeDoesNotServe => "a node does not serve",
+            Self::LeaderNotFollowed => "a node does not follow the leader",
+            Self::MemberNotRestored => "a member is not restored",
+            Self::MembersDiffer => "the nodes list different members",
+            Self::StuckReplica => "a replica stays behind",
+        }
+    }
+}
+
+impl From<RecoveryCause> for &str {
+    fn from(cause: RecoveryCause) -> Self {
+        cause.words()
+    }
+}
+
+impl TryFrom<String> for RecoveryCause {
+    type Error = String;
+
+    fn try_from(words: String) -> Result<Self, String> {
+        let cause = Self::ALL.into_iter().find(|it| it.words() == words);
+        cause.ok_or_else(|| format!("`{words}` is no cause of a failed recovery"))
+    }
+}
+
 /// Something that no longer works. Times are on the run's clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct RecoveryFailure {
@@ -26,9 +93,12 @@ pub struct RecoveryFailure {
     pub error: Option<String>,
     /// Whether the node works, and only stays behind the others.
     pub is_behind: bool,
-    /// What tells it from other failures to serve, without what varies; empty if that is not known.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub symptom: String,
+    /// A failure without one is no finding beside those that have one. Earlier versions stored none for real runs.
+    #[serde(default, alias = "symptom", skip_serializing_if = "Option::is_none")]
+    pub cause: Option<RecoveryCause>,
+    /// The words with which the nodes most often refused, as one of them said it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub refusal: Option<String>,
     /// The functions that the nodes don't serve, if that is the failure.
     pub functions: Vec<String>,
     /// The Raft group, if it has a name, and then the others with such a failure.
@@ -42,6 +112,15 @@ impl RecoveryFailure {
         RecoveryFailure {
             what,
             ..Self::default()
+        }
+    }
+
+    /// A failure with this cause.
+    pub fn of(cause: RecoveryCause, what: String) -> Self {
+        RecoveryFailure {
+            cause: Some(cause),
+            is_behind: cause == RecoveryCause::StuckReplica,
+            ..Self::new(what)
         }
     }
 
@@ -216,7 +295,8 @@ mod tests {
         let failure = RecoveryFailure {
             groups: Vec::new(),
             is_behind: false,
-            symptom: String::new(),
+            cause: None,
+            refusal: None,
             functions: Vec::new(),
             nodes: vec!["n2".into()],
             what: "n2 is silent".into(),

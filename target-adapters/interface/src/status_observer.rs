@@ -27,6 +27,13 @@ pub trait Observer: Send + Sync {
         Box::pin(async { Ok(None) })
     }
 
+    /// The error with which a node answers whether the data of the clients exists. Only a target needs it whose cluster is never ready
+    /// without that data. A node that is starting or has no leader must not give one of the target's `denials`.
+    fn data_error(&self, node: usize) -> BoxFuture<'_, Option<String>> {
+        let _ = node;
+        Box::pin(async { None })
+    }
+
     /// The status of each replica on a node. By default there is one group, whose name is empty.
     fn statuses(&self, node: usize) -> BoxFuture<'_, Result<ByGroup<Status>, String>> {
         Box::pin(async move { self.status(node).await.map(of_only_group) })

@@ -73,6 +73,9 @@ pub struct TargetFacts<'a> {
     pub start_limit: Duration,
     /// How long the cluster may take to recover after all faults are healed.
     pub recovery_limit: Duration,
+    /// The texts by which an error says that the stream, table or queue of the clients does not exist. If every node says so after
+    /// the faults, acknowledged data is gone.
+    pub denials: &'a [&'a str],
     /// How long final reads wait for a change on nodes that have not converged, if eventual consistency is checked. `None` means
     /// the same as `recovery_limit`.
     pub convergence_limit: Option<Duration>,
@@ -292,6 +295,7 @@ impl Default for TargetFacts<'_> {
             needs_own_addresses: false,
             start_limit: DEFAULT_LIMIT,
             recovery_limit: DEFAULT_LIMIT,
+            denials: &[],
             convergence_limit: None,
             definition: None,
             variants: &[],

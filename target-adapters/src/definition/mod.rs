@@ -268,6 +268,7 @@ impl Target for DefinedTarget {
         usual_nodes: self.definition.nodes,
         start_limit: self.definition.limits[0].unwrap_or_else(|| self.definition.slowest(|it| it.start_limit)),
         recovery_limit: self.definition.limits[1].unwrap_or_else(|| self.definition.slowest(|it| it.recovery_limit)),
+        denials: &self.definition.denials,
         can_be_attached: self.definition.can_be_attached,
         has_replicas: self.definition.has_replicas,
         has_stable_leader: self.definition.has_stable_leader,

@@ -266,6 +266,7 @@ impl Source<'_> {
                 self.optional(&tables.cluster.start_limit, duration)?,
                 self.optional(&tables.cluster.recovery_limit, duration)?,
             ],
+            denials: self.denials(&tables.client)?,
             nodes: self.nodes(&tables.run, least_nodes)?,
             states_nodes: tables.run.nodes.is_some(),
             run_defaults: self.run_defaults(tables, &folder)?,

@@ -286,6 +286,7 @@ pub(super) struct Client {
     pub(super) info: Matchers,
     pub(super) fail: Matchers,
     pub(super) retry: Matchers,
+    pub(super) gone: Option<Spanned<Texts>>,
     pub(super) trust_status: bool,
     pub(super) leader: Option<Text>,
     pub(super) proto: Option<Spanned<Texts>>,

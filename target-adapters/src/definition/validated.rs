@@ -64,6 +64,8 @@ pub(super) struct Definition {
     pub(super) least_nodes: Option<usize>,
     /// How long the cluster may take to start, and to recover.
     pub(super) limits: [Option<Duration>; 2],
+    /// The texts of `gone` under `[client]`.
+    pub(super) denials: Vec<&'static str>,
     /// How many nodes a cluster has if the user doesn't say.
     pub(super) nodes: usize,
     /// Whether that is the number in `[run]`.

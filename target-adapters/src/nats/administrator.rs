@@ -1,4 +1,5 @@
-//! Changes the members and the stream's leader through JetStream's API. It has no call for a snapshot of a Raft log.
+//! Changes the members and the stream's leader through JetStream's API. It has no call for a snapshot of a Raft log, so that log is
+//! filled until the servers take one.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,6 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::connection::{Connection, OPERATOR, Reply};
+use super::errors::{Ack, parse_ack};
 use super::membership::{Reports, Step};
 use super::server_names::ServerNames;
 use super::{ApiError, STREAM, monitoring};
@@ -20,6 +22,10 @@ const REPORT_TIMEOUT: Duration = Duration::from_millis(500);
 /// How long a removal that is under way may take. That of a leader needs an election, whose timeout is up to 9 s (`raft.go`).
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(12);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// A server takes a snapshot and drops its log once that has 8 MiB (`jetstream_cluster.go`, `monitorStream`). These messages have more.
+const FILLERS: usize = 24;
+const FILLER_BYTES: usize = 512 << 10;
+const FILLING_TIMEOUT: Duration = Duration::from_secs(8);
 /// "bad request", as a server before 2.11 calls a request to step down that names a successor.
 const BAD_REQUEST: u32 = 10003;
 
@@ -53,6 +59,24 @@ impl Administrator for NatsAdministrator {
                 }
             }
         })
+    }
+
+    fn truncate_log(&self, leader: usize) -> BoxFuture<'_, bool> {
+        let filled = async move {
+            let mut connection = Connection::open(self.cluster[leader].control, None, "operator").await?;
+            let filler = vec![b'.'; FILLER_BYTES];
+            for number in 0..FILLERS {
+                // The subject of a key has two words.
+                let reply = connection
+                    .ask(&format!("{STREAM}.filler.{number}"), None, &filler)
+                    .await?;
+                if !matches!(parse_ack(reply), Ok(Ack::Stored(_))) {
+                    return Ok(false);
+                }
+            }
+            std::io::Result::Ok(true)
+        };
+        Box::pin(async { within(FILLING_TIMEOUT, filled).await.unwrap_or(false) })
     }
 }
 

@@ -36,6 +36,8 @@ pub(super) struct NatsClient {
     name: String,
     connection: Option<Connection>,
     has_lists: bool,
+    /// Whether the stream drops the older messages of a subject.
+    forgets: bool,
     appended: u64,
     consumer: LogConsumer,
 }
@@ -87,9 +89,14 @@ impl NatsClient {
             name: name.to_owned(),
             connection: None,
             has_lists: object == LIST.name,
+            forgets: false,
             appended: 0,
             consumer: LogConsumer::default(),
         }
+    }
+
+    pub(super) fn forgetting(self, forgets: bool) -> NatsClient {
+        NatsClient { forgets, ..self }
     }
 
     /// Publishes a message that is to be stored at most once. Returns its sequence number.
@@ -181,6 +188,11 @@ impl NatsClient {
         let question = json!({ "seq": sequence + 1, "next_by_subj": subject });
         for _ in 0..ARRIVAL_POLLS {
             match self.get_message(&question, deadline).await {
+                Ok(Some(next)) if self.forgets && next.seq > sequence + 1 => {
+                    return OpError::Indefinite(format!(
+                        "{why}, but the stream may have had it and dropped it"
+                    ));
+                }
                 Ok(Some(next)) if next.text != text.as_bytes() => return OpError::Unavailable(why),
                 Ok(Some(_)) => {
                     return OpError::Indefinite(format!("{why}, but the stream has such a message"));

@@ -2,13 +2,21 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::time::Duration;
 
 use futures_util::future::join_all;
+use serde::Deserialize;
 
+use super::connection::{Connection, Reply};
 use super::monitoring::{self, Report, State};
 use super::replica_messages;
 use super::server_names::node_of;
+use super::{ApiError, STREAM};
+use crate::client_skeleton::within;
 use crate::{BoxFuture, Checksum, Contents, Node, Observer, Status};
+
+/// Without a leader, nobody may answer.
+const INFO_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) struct NatsObserver {
     pub(super) http: reqwest::Client,
@@ -26,6 +34,28 @@ impl Observer for NatsObserver {
 
     fn checksum(&self, node: usize) -> BoxFuture<'_, Result<Option<Checksum>, String>> {
         Box::pin(async move { checksum(&monitoring::ask(&self.http, &self.cluster[node]).await?).map(Some) })
+    }
+
+    /// Monitoring does not tell a stream that is gone from one that a server has yet to get, so this asks the API.
+    fn data_error(&self, node: usize) -> BoxFuture<'_, Option<String>> {
+        #[derive(Deserialize)]
+        struct Info {
+            error: Option<ApiError>,
+        }
+
+        Box::pin(async move {
+            let asked = async {
+                let mut connection =
+                    Connection::open(self.cluster[node].control, self.source, "observer").await?;
+                connection
+                    .ask(&format!("$JS.API.STREAM.INFO.{STREAM}"), None, b"")
+                    .await
+            };
+            let Reply::Text(text) = within(INFO_TIMEOUT, asked).await.ok()? else {
+                return None;
+            };
+            Some(serde_json::from_slice::<Info>(&text).ok()?.error?.to_string())
+        })
     }
 
     fn checksum_kind(&self) -> &'static str {
@@ -49,7 +79,7 @@ fn state(report: &Report) -> Result<State, String> {
     Ok(report.stream().ok_or("it does not have the stream")?.state)
 }
 
-/// No server hashes its messages. But the stream has no limits and nothing is deleted, so copies that end at the same message must
+/// No server hashes its messages. But a message is dropped only when a later one replaces it, so copies that end at the same message must
 /// have as many messages and bytes.
 fn checksum(report: &Report) -> Result<Checksum, String> {
     let State {

@@ -10,12 +10,14 @@ use super::{Case, out_of_room};
 /// In the order in which they are applied.
 pub(super) fn all(run: &Case<'_>) -> Vec<Doubt> {
     let evidence = run.evidence;
+    // Neither a full store nor a slow machine makes a node deny its data.
+    let may_be_late = !evidence.recovery.is_data_gone();
     let seen = [
         evidence.exits.were_cancelled.then_some(Doubt::Cancelled),
         evidence.exits.disturbance.clone().map(Doubt::Disturbed),
-        out_of_room::doubt(&evidence.expected, run.history),
+        out_of_room::doubt(&evidence.expected, run.history).filter(|_| may_be_late),
         unpromised_kill(run),
-        standstill(run),
+        standstill(run).filter(|_| may_be_late),
     ];
     Vec::from_iter(seen.into_iter().flatten().chain(evidence.doubts.clone()))
 }

@@ -12,7 +12,7 @@ mod lost_writes;
 mod out_of_room;
 mod promised;
 pub(super) mod ran_as_planned;
-mod recovery;
+pub(super) mod recovery;
 pub(super) mod stored_results;
 mod thresholds;
 mod unconfirmed_healing;
@@ -199,7 +199,9 @@ pub(super) fn decide(run: &Case<'_>) -> (Summary, Vec<Doubt>) {
     let Evidence { load, expected, .. } = run.evidence;
     let asked = load.lowered_rate.unwrap_or(expected.rate);
     let mut results = CheckResults {
-        checks: run.of_history.to_vec(),
+        checks: Vec::from_iter(
+            (run.of_history.iter().cloned()).map(|it| recovery::unless_data_is_gone(run.evidence, it)),
+        ),
         ended: run.evidence.ended(),
         rate: verdict::rate(asked, load.invoked, load.ok, load.seconds),
         ..CheckResults::default()

@@ -1,5 +1,6 @@
 //! Checks that the cluster serves again once all faults are healed.
 
+use partita_checker::{Analysis, Verdict};
 use partita_history::{FaultPhase, Outcome};
 use partita_stored_run::CheckOutcome::{self, Invalid, Undecided};
 use partita_stored_run::evidence::Evidence;
@@ -23,19 +24,37 @@ pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
             "not judged, because a node did not keep to the protocol".into(),
         ));
     }
+    if recovery.is_overdue {
+        return Some(Undecided(
+            "not judged, because the cluster had not recovered yet when the time of the hunt was over".into(),
+        ));
+    }
     if run.evidence.ended() == EndReason::Violation {
         return Some(Undecided(
             "not checked, because the run ended at its first violation".into(),
         ));
     }
     let describe = |failures: &[RecoveryFailure]| {
-        let mut told = Vec::from_iter(failures.iter().take(TOLD_MAX).map(|it| it.describe(run.history)));
+        let mut told = Vec::from_iter(failures.iter().take(TOLD_MAX).map(|it| {
+            // The words of a simulation and of a replica that is behind have their cause already.
+            match it
+                .cause
+                .filter(|_| !run.evidence.expected.is_simulated && !it.is_behind)
+            {
+                Some(cause) if recovery.failures.contains(it) => {
+                    format!("{}: {}", cause.words(), it.describe(run.history))
+                }
+                _ => it.describe(run.history),
+            }
+        }));
         let others = Vec::from_iter(failures.iter().skip(TOLD_MAX).flat_map(|it| it.nodes.clone()));
         told.extend((!others.is_empty()).then(|| format!("likewise {}", others.join(", "))));
         told.extend(recovery.given_up.clone());
         told.join("; ")
     };
-    Some(if !recovery.failures.is_empty() {
+    Some(if recovery.is_data_gone() {
+        Invalid(describe(&recovery.failures))
+    } else if !recovery.failures.is_empty() {
         let why = describe(&recovery.failures);
         let mut faults = run.history.faults.iter();
         let what = match faults
@@ -63,6 +82,16 @@ pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
             has_cold_keys.then(|| unreadable_keys::find(run.history, recovery.final_reads_began));
         recovered(run).unless_in_doubt(unreadable.flatten())
     })
+}
+
+/// The result of a check of the history. No read can show a loss if none is answered, so a history passes only if the data is there.
+pub(in crate::judge) fn unless_data_is_gone(evidence: &Evidence, mut check: Analysis) -> Analysis {
+    if evidence.recovery.is_data_gone() && check.verdict == Verdict::Valid {
+        check.verdict = Verdict::NotExercised;
+        check.reason =
+            "no answer was wrong, but the acknowledged writes could not be read, since they are gone".into();
+    }
+    check
 }
 
 /// What was seen to work, and no more.

@@ -2,6 +2,7 @@
 //! Each of the others is a finding.
 
 pub(crate) mod causes;
+mod of_recovery;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -12,7 +13,7 @@ use partita_stored_run::evidence::{Crash, Evidence, Settling};
 use partita_stored_run::{CheckKind, Listed, Site, Summary};
 
 use crate::text::log_templates::{error_template, readable};
-use crate::triage::signature::{HISTORY, LAGGING, Signature, UNAVAILABLE};
+use crate::triage::signature::{HISTORY, Signature};
 use crate::verdict::deciding;
 
 #[derive(Clone, Default)]
@@ -20,6 +21,8 @@ pub(crate) struct Violation {
     pub(crate) signature: Signature,
     /// If earlier versions gave it another signature: the message of that, which had no other field but the check.
     pub(crate) former_message: String,
+    /// If earlier versions counted it as a part of another violation: the family of that.
+    pub(crate) former_family: String,
     pub(crate) name: String,
     pub(crate) story: String,
     pub(crate) anomaly: Option<Anomaly>,
@@ -198,6 +201,7 @@ impl Violation {
             && signature.message == self.signature.message;
         let is_former = !self.former_message.is_empty() && signature.message == self.former_message;
         let is_alike = self.signature.may_be(signature)
+            || self.signature.adds_cause_to(signature)
             || (is_unnamed || lacks_functions || is_former) && self.signature.check == signature.check;
         is_alike && !self.is_expected
     }
@@ -322,23 +326,8 @@ fn of_nodes(stored: &Stored<'_>, check: &Analysis) -> Vec<Violation> {
             }
         }
         CheckKind::Recovery => {
-            let failures = evidence.recovery.failures.clone();
-            it.name = with(
-                "no recovery",
-                &failures.first().map(|it| it.name()).unwrap_or_default(),
-            );
-            it.signature.message = failures.first().map(|it| it.symptom.clone()).unwrap_or_default();
-            let groups = failures
-                .iter()
-                .map(|it| it.groups.clone())
-                .find(|it| !it.is_empty());
-            let nodes = Vec::from_iter(failures.into_iter().flat_map(|it| it.nodes));
-            it.title = "no recovery".into();
-            it.site = at_end(if nodes.is_empty() { &summary.nodes } else { &nodes });
-            it.site.groups = groups.unwrap_or_default();
-            let is_lagging =
-                evidence.recovery.is_replica_behind() || !evidence.recovery.lagging_survivors.is_empty();
-            it.signature.family = if is_lagging { LAGGING } else { UNAVAILABLE }.into();
+            it.site = at_end(&summary.nodes);
+            several = of_recovery::violations(&evidence.recovery, &it);
         }
         CheckKind::Invariants => {
             let template = printable(&error_template(&check.reason).unwrap_or_default()).into();

@@ -32,6 +32,7 @@ fn lines(input: &str, check: Analysis, evidence: &Evidence, details: Details) ->
             object,
             message,
             functions,
+            ..
         } = &it.signature;
         let name = &it.name;
         format!("{input} => {check} | {family} | {object} | {message} | {functions:?} => {name}\n")

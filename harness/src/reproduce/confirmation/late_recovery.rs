@@ -27,22 +27,25 @@ pub(super) fn is_in_doubt(it: &Confirmation<'_>, summary: &Summary) -> bool {
     // Who asks for one run expects no second that is long, or that brings faults to somebody's cluster again.
     let may_repeat = it.time_in_hunt.is_some()
         || !plan.placement.is_attached() && summary.duration_ms <= on_ext4::DURATION_MAX_MS;
-    // A suppressed bug fails nothing, but a run that can't be judged would.
-    let is_known = |violation: violations::Violation| {
+    // A definite answer needs no repeat. A suppressed bug fails nothing, but a run that can't be judged would.
+    let is_settled = |violation: violations::Violation| {
         let case = Case {
+            former_family: violation.former_family,
             signature: violation.signature,
             anomalies: vec![violation.name],
             object: object.into(),
             trigger: plan.widest_trigger(),
             ..Case::default()
         };
-        it.suppressions.iter().any(|known| known.matches(&case))
+        !case.signature.is_incidental() || it.suppressions.iter().any(|known| known.matches(&case))
     };
     failed(summary) == [CheckKind::Recovery]
         && !plan.virtual_time
         && may_repeat
         && (!plan.placement.is_local() || busy_machine::may_be_to_blame())
-        && !violations::of(it.run, summary, object).into_iter().any(is_known)
+        && !violations::of(it.run, summary, object)
+            .into_iter()
+            .all(is_settled)
 }
 
 /// `None` if a repeat has a violation too.
@@ -103,7 +106,7 @@ impl Repeats {
 
     fn describe(self) -> String {
         match (self.recovered, self.open) {
-            (0, 0) => "there was no time for a repeat (--shrink-time)".into(),
+            (0, 0) => "there was no time for a repeat (--shrink-time, --time-budget)".into(),
             (0, _) => "no repeat came to a result".into(),
             (recovered, 0) => format!("it recovered in {}", counted(recovered, "repeat")),
             (recovered, open) => format!(

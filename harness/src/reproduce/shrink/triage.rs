@@ -36,6 +36,7 @@ pub(crate) fn at_sight(plan: &Plan, run: &Path, suppressions: &[Suppression]) ->
             defaults: defaults(plan.target.facts().variables, &plan.widest_trigger()),
             signature: it.signature.clone(),
             former_message: it.former_message.clone(),
+            former_family: it.former_family.clone(),
             site: it.site.clone(),
             anomalies: sighting.names,
             story: sighting.story,

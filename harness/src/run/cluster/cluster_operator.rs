@@ -217,7 +217,8 @@ impl Operator {
         Ok(Operator {
             administrator: Mutex::new(launcher.administrator()?),
             // Somebody's cluster gets only what was asked for. In virtual time it may take thousands of requests, each of them costly.
-            may_truncate_logs: plan.target.facts().administers.contains(&Capability::Snapshots)
+            may_truncate_logs: (plan.target.facts().administers.contains(&Capability::Snapshots)
+                || plan.target.facts().snapshot_evidence.is_some())
                 && !plan.is_unpromised("snapshot")
                 && !plan.placement.is_attached()
                 && !plan.virtual_time,

@@ -1,6 +1,8 @@
 //! Polls the status of the nodes: for the record and the metrics of a run, for the roles that faults aim at, and to know when
 //! the cluster is healthy.
 
+mod not_ready;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::Write;
@@ -13,7 +15,6 @@ use futures_util::future::{join_all, try_join_all};
 use partita_consensus::GROUPS_MAX;
 use partita_history::printable;
 use partita_nemesis::fault;
-use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
 use partita_stored_run::node_record::{Event, LEADER, Sample};
 use partita_stored_run::{Metric, RunFile, timeline};
 use partita_target::ByGroup;
@@ -395,39 +396,6 @@ impl StatusPoller {
     /// The positions in the statuses so far.
     pub(crate) fn progress(&self) -> Progress {
         lock(&self.seen).progress.clone()
-    }
-
-    /// The failure of a cluster that did not become [ready](Self::ready), for the reason `why`.
-    pub(crate) fn not_ready(&self, why: String) -> RecoveryFailure {
-        let seen = lock(&self.seen);
-        let unhealthy = seen.latest.unhealthy(self.has_leader, self.has_definition);
-        let groups = unhealthy.map_or(Vec::new(), |it| it.groups);
-        let group = groups.first().map_or("", String::as_str);
-        let members = seen
-            .latest
-            .groups()
-            .remove(group)
-            .unwrap_or_else(|| (0..self.cluster.len()).collect());
-        let unwell = members.into_iter().filter_map(|node| {
-            let own = seen.wellness[node].get(group)?;
-            Some((own.unwell_since?, node, own.well_at))
-        });
-        let Some((noticed, node, since)) = unwell.min() else {
-            return RecoveryFailure::new(why);
-        };
-        let name = &self.cluster[node].name;
-        let why = match self.has_leader {
-            true => format!("{why}; a ready node gives a status and knows a leader"),
-            false => why,
-        };
-        RecoveryFailure {
-            nodes: vec![name.clone()],
-            since,
-            noticed: Some(noticed),
-            error: Some(why),
-            groups,
-            ..RecoveryFailure::new(format!("{name} has not been ready"))
-        }
     }
 
     /// Records when the replicas of a node were last well, and how far they are.

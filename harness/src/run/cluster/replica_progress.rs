@@ -1,6 +1,6 @@
 //! Follows each node's position, by its status or by its checksum, and finds the nodes that stay behind.
 
-use partita_stored_run::evidence::recovery_failure::{LAGS, LEADS_BEHIND, RecoveryFailure};
+use partita_stored_run::evidence::recovery_failure::{LAGS, LEADS_BEHIND, RecoveryCause, RecoveryFailure};
 use partita_target::ByGroup;
 
 /// The positions in each Raft group, from one source.
@@ -79,6 +79,8 @@ struct Replica {
     halted: Option<u64>,
     /// When its position last rose, which it also does while a log is replayed.
     moved: Option<u64>,
+    /// Since when it has stood still while the leader, or without one any node, was ahead.
+    outrun: Option<u64>,
 }
 
 impl ReplicaProgress {
@@ -92,6 +94,7 @@ impl ReplicaProgress {
             advanced: None,
             halted: None,
             moved: None,
+            outrun: None,
         };
         ReplicaProgress {
             nodes: names.map(replica).collect(),
@@ -101,7 +104,13 @@ impl ReplicaProgress {
 
     /// A node has answered, or has not.
     fn note(&mut self, node: usize, position: Result<u64, String>, leads: bool, now: u64) {
+        let has_leader = self.nodes.iter().any(|it| it.leads);
+        let pacers = self.nodes.iter().filter(|it| it.leads || !has_leader);
+        let ahead = pacers.filter_map(|it| it.position.clone().ok()).max();
         let replica = &mut self.nodes[node];
+        let is_outrun =
+            position.as_ref().ok() == replica.position.as_ref().ok() && position.clone().ok() < ahead;
+        replica.outrun = is_outrun.then(|| replica.outrun.unwrap_or(now));
         if let (&Ok(before), &Ok(after)) = (&replica.position, &position)
             && before != after
         {
@@ -157,6 +166,11 @@ impl ReplicaProgress {
         }
     }
 
+    /// Since when a node has stood still although another was ahead.
+    pub(crate) fn outrun_since(&self, name: &str) -> Option<u64> {
+        self.nodes.iter().find(|it| it.name == name)?.outrun
+    }
+
     /// The nodes that have not reached `goal`, each with the time at which it last moved. Nothing is demanded of a node that
     /// never showed a position, such as a witness. Checksums don't say who leads, so `by_status` does.
     pub(crate) fn behind(
@@ -178,14 +192,14 @@ impl ReplicaProgress {
                 node.position.is_ok() && by_status.nodes.iter().any(|it| it.name == node.name && it.leads);
             let failure = RecoveryFailure {
                 nodes: vec![node.name.clone()],
-                what: format!("{} {}", node.name, if leads { LEADS_BEHIND } else { LAGS }),
-                is_behind: true,
-                symptom: String::new(),
-                functions: Vec::new(),
-                groups: Vec::new(),
                 since: node.advanced,
                 noticed: node.halted,
                 error: Some(error),
+                refusal: node.position.clone().err(),
+                ..RecoveryFailure::of(
+                    RecoveryCause::StuckReplica,
+                    format!("{} {}", node.name, if leads { LEADS_BEHIND } else { LAGS }),
+                )
             };
             Some((failure, node.moved))
         };
@@ -196,6 +210,18 @@ impl ReplicaProgress {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_replica_is_outrun_only_while_it_stands_still_behind_its_leader() {
+        let mut progress = ReplicaProgress::new(["n1".into(), "n2".into()].iter());
+        let positions = [(5, 5), (5, 5), (9, 5), (12, 5), (12, 6), (12, 6)];
+        let since = Vec::from_iter((0..).zip(positions).map(|(now, (leader, follower))| {
+            progress.note(0, Ok(leader), true, now);
+            progress.note(1, Ok(follower), false, now);
+            progress.outrun_since("n2")
+        }));
+        assert_eq!(since, [None, None, Some(2), Some(2), None, Some(5)]);
+    }
 
     #[test]
     fn a_node_without_a_position_is_named_if_others_have_one() {

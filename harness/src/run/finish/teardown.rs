@@ -105,9 +105,10 @@ pub(crate) fn record_unpromised_kill(
     Ok(())
 }
 
-/// Adds to each failure the panic in its node's log, if there is one.
-pub(crate) fn with_panics(cluster: &Cluster, mut recovery: Recovery) -> Recovery {
+/// Adds to each failure the panic in its node's log, if there is one. Its refusal goes into a signature, where no secret could be found any more.
+pub(crate) fn with_panics(run: &RunContext<'_>, cluster: &Cluster, mut recovery: Recovery) -> Recovery {
     for failure in &mut recovery.failures {
+        failure.refusal = (failure.refusal.take()).map(|it| Secrets::given(&run.directory).hide(&it));
         if let Some(node) = failure.nodes.first().and_then(|name| cluster.find(name)) {
             failure.add_panic(&cluster.log_tail(node, PANIC_LINES));
         }

@@ -1,9 +1,11 @@
 //! After the load: all faults are healed, the cluster must serve again, and everything that was used is read once more.
 //!
-//! Work in flight gets time for [`settling`] before the reads, and a [`second_look`] after them.
+//! The cluster must first become ready, in [`healing`]. Work in flight gets time for [`settling`] before the reads, and a [`second_look`] after them.
 //! A system that is eventually consistent gets [`eventual_final_reads`]. At the end, [`replica_catch_up`] records the replicas.
 
 mod eventual_final_reads;
+mod healing;
+mod patience;
 pub(crate) mod replica_catch_up;
 mod second_look;
 pub(crate) mod settling;
@@ -11,19 +13,18 @@ pub(crate) mod settling;
 use std::pin::pin;
 use std::time::Duration;
 
-use anyhow::bail;
 use partita_checker::ObjectLevel;
 use partita_generator::pace::Pace;
 use partita_history::object;
-use partita_nemesis::{fault, schedule};
 use partita_stored_run::EndReason;
-use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
+use partita_stored_run::evidence::recovery_failure::{RecoveryCause, RecoveryFailure};
 use partita_stored_run::evidence::{FailedReads, Recovery, Settling};
 use partita_workloads::cold_keys::ColdKeys;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
 use self::eventual_final_reads::Rounds;
+use self::healing::Healed;
 use super::cluster::setup::RunContext;
 use super::cluster::startup::LiveCluster;
 use super::lock;
@@ -74,16 +75,23 @@ async fn heal_and_read(
     next: u64,
 ) -> anyhow::Result<Recovery> {
     let mut violated = pin!(violated(run, live, online));
-    let not_ready = tokio::select! {
+    let healed = tokio::select! {
     biased;
-    not_ready = heal(run, live) => not_ready?,
+    healed = healing::heal(run, live) => healed?,
     () = &mut violated => return Ok(Recovery::unfinished(Some(EndReason::Violation))),
+    };
+    let Healed::With(not_ready) = healed else {
+        return Ok(overdue());
     };
     if live.faults.cluster.lacks_member() {
         return Ok(Recovery::unfinished(Some(EndReason::Interrupted)));
     }
     let cold_keys = live.clients.operations.take_cold_keys();
     let (mut recovery, next) = resume_load(run, live, online, next, not_ready).await?;
+    // Nothing can be read of data that is gone.
+    if recovery.is_data_gone() || recovery.is_overdue {
+        return Ok(recovery);
+    }
     let is_hurried = || run.progress.is_interrupted() || is_invalid(run, live, online);
     recovery.settling = settling::settle(run, live, recovery.failures.is_empty(), is_hurried).await?;
     let mut has_settled = false;
@@ -101,11 +109,44 @@ async fn heal_and_read(
         recovery.settling = again.or(recovery.settling);
     }
     let operations = &live.clients.operations;
+    recovery.failures.iter_mut().for_each(|it| explain(run, live, it));
     Ok(Recovery {
         served_nodes: lock(&operations.service).served_nodes(),
         has_read_all: operations.failed_reads(FailedReads::is_empty) == Some(true),
         ..recovery
     })
+}
+
+/// Neither a pass nor a violation.
+fn overdue() -> Recovery {
+    Recovery {
+        is_overdue: true,
+        ..Recovery::unfinished(Some(EndReason::Interrupted))
+    }
+}
+
+/// Gives a failure to serve its cause, and any failure the words with which clients were refused.
+fn explain(run: &RunContext<'_>, live: &LiveCluster, failure: &mut RecoveryFailure) {
+    let (service, facts) = (lock(&live.clients.operations.service), run.target.facts());
+    let (leader, is_of_all) = (
+        live.status.sole_leader(),
+        failure.nodes.is_empty() || service.concerns_all(failure),
+    );
+    let cause = *failure.cause.get_or_insert(match &leader {
+        Some(leader) if is_of_all || failure.nodes.contains(leader) => RecoveryCause::LeaderDoesNotServe,
+        _ if !is_of_all => RecoveryCause::NodeDoesNotServe,
+        None if facts.has_leader && !facts.has_groups => RecoveryCause::NoLeader,
+        _ => RecoveryCause::NoNodeServes,
+    });
+    let refusal = match cause {
+        // Followers only point to their leader.
+        RecoveryCause::LeaderDoesNotServe => service
+            .refusal(leader.as_slice())
+            .or_else(|| service.refusal(&[])),
+        RecoveryCause::NoLeader | RecoveryCause::NoNodeServes => service.refusal(&[]),
+        _ => service.refusal(&failure.nodes),
+    };
+    failure.refusal = failure.refusal.take().or(refusal);
 }
 
 /// Whether the run is invalid, however the cluster recovers.
@@ -137,48 +178,6 @@ async fn violated(run: &RunContext<'_>, live: &LiveCluster, online: &OnlineCheck
     }
 }
 
-/// Heals everything that is not healed yet, and waits until the cluster is healthy. Says why if it is not.
-async fn heal(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<Option<RecoveryFailure>> {
-    run.progress.phase("recovering");
-    let _lap = run.times.lap("recovery");
-    let recovering = Instant::now();
-    let cluster = &live.faults.cluster;
-    cluster.final_heal()?;
-    live.launcher.restarter.hurry();
-    if run.plan.changes_members() {
-        let done = fault::restore_members(&live.faults).await;
-        run.facts.list("members restored", &done);
-        if !done.is_empty() {
-            lock(&live.clients.operations.service).disturb(live.recorder.now());
-        }
-    }
-    if cluster.lacks_member() {
-        return Ok(None);
-    }
-    // A node that ended by itself is not started again, so the cluster can't become whole.
-    let limit = match cluster.unexpected_exits().is_empty() {
-        true => run.target.facts().recovery_limit,
-        false => GRACE,
-    };
-    let not_ready = tokio::select! {
-        biased;
-        ready = live.status.ready(limit, || None) => ready.err(),
-        error = keep_restarting(live) => return Err(error),
-    };
-    let not_ready = not_ready.map(|why| live.status.not_ready(why));
-    // A node that exited by itself is a finding, unless its role allows that. Any other leftover is a failure of the harness.
-    let restarts = live.launcher.restarter.count(cluster);
-    if let Err(leftovers) = schedule::verify_healed(cluster).await
-        && cluster.unexpected_exits().is_empty()
-        && restarts.is_some_and(|before| Some(before) == live.launcher.restarter.count(cluster))
-    {
-        bail!("not everything was healed: {}", leftovers.join("; "));
-    }
-    let took = recovering.elapsed().as_millis();
-    run.facts.note("recovery time", format!("{took} ms"));
-    Ok(not_ready)
-}
-
 /// Restarts the nodes that exit because of what a fault left behind. Ends only with an error.
 async fn keep_restarting(live: &LiveCluster) -> anyhow::Error {
     loop {
@@ -196,10 +195,10 @@ async fn resume_load(
     live: &LiveCluster,
     online: &OnlineChecker,
     next: u64,
-    not_ready: Option<RecoveryFailure>,
+    not_ready: Vec<RecoveryFailure>,
 ) -> anyhow::Result<(Recovery, u64)> {
     let mut recovery = Recovery {
-        failures: Vec::from_iter(not_ready),
+        failures: not_ready,
         ..Recovery::unfinished(None)
     };
     let operations = &live.clients.operations;
@@ -209,37 +208,70 @@ async fn resume_load(
     // A write would mend a register on which replicas disagree, and a user's own workload may rely on the keys that it chose.
     let would_mend = overwrites && run.plan.models[0].level() == Some(ObjectLevel::Eventual);
     service().end_load(!would_mend && built_in_workload(run.workload.name()).is_some());
-    if service().is_restored() || !recovery.failures.is_empty() {
+    let is_ready = recovery.failures.is_empty();
+    // The trouble of one node may be suppressed, and must then not hide that the leader serves nothing.
+    let may_serve = is_ready
+        || !recovery.is_data_gone()
+            && live.status.sole_leader().is_some()
+            && live.faults.cluster.unexpected_exits().is_empty()
+            && 2 * live.status.latest().iter().flatten().count() > run.plan.nodes.len();
+    let is_restored = || match is_ready {
+        true => service().is_restored(),
+        false => service().serves_somewhere(),
+    };
+    if !may_serve || is_restored() {
         return Ok((recovery, next));
+    }
+    // A node that is not ready may deny what it has yet to load.
+    if is_ready && service().has_written() {
+        service().watch_for(run.target.facts().denials);
     }
     let _lap = run.times.lap("resumed load");
     operations.resume(overwrites, Pace::new(run.plan.seed, FINAL_RATE));
-    let (began, limit) = (Instant::now(), run.target.facts().recovery_limit);
+    let (began, timeout) = (Instant::now(), live.clients.factory.options.timeout);
+    // A cluster that is not ready has had its time.
+    let limit = if is_ready {
+        run.target.facts().recovery_limit
+    } else {
+        GRACE.max(timeout)
+    };
+    let denial = || service().denial(u64::try_from(patience::for_denial(run).as_nanos()).unwrap_or(u64::MAX));
+    let is_overdue = || is_ready && patience::is_overdue(run, began.elapsed());
     // Past the limit, clients go on only until they have tried often enough to rule out chance.
     let has_failed = || began.elapsed() >= limit && !service().open_failures().is_empty();
     let patience = || match is_invalid(run, live, online) {
         true => GRACE,
-        false => limit.saturating_add(live.clients.factory.options.timeout.saturating_mul(SLOW_FACTOR)),
+        false => limit.saturating_add(timeout.saturating_mul(if is_ready { SLOW_FACTOR } else { 2 })),
     };
-    let is_restored = || service().is_restored();
     let decided = async {
-        while !is_restored() && !has_failed() && began.elapsed() < patience() {
+        while !is_restored() && !has_failed() && denial().is_none() && began.elapsed() < patience() {
+            if is_overdue() {
+                return false;
+            }
             tokio::time::sleep(TICK).await;
         }
+        true
     };
     let (stop, stopped) = watch::channel(false);
     let mut work = pin!(live.clients.work(next, &stopped));
-    tokio::select! {
+    let is_decided = tokio::select! {
         biased;
         // All is shown, or the workload has no more operations.
         done = &mut work => return Ok((recovery, done?)),
         error = keep_restarting(live) => return Err(error),
-        () = decided => {}
-    }
+        is_decided = decided => is_decided,
+    };
     stop.send_replace(true);
     let next = work.await?;
     let mut failures = service().open_failures();
-    if has_failed() {
+    if let Some((since, error)) = denial() {
+        recovery.failures = vec![healing::data_gone(run, since, error)];
+    } else if !is_ready {
+        failures.retain(|it| began.elapsed() >= limit && service().concerns_all(it) && !is_restored());
+        recovery.failures.extend(failures);
+    } else if !is_decided && !is_restored() {
+        recovery = overdue();
+    } else if has_failed() {
         recovery.failures = failures;
     } else if !is_restored() {
         if failures.is_empty() {

@@ -3,21 +3,23 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use partita_stored_run::CheckOutcome;
 use partita_stored_run::evidence::Recovery;
-use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
+use partita_stored_run::evidence::recovery_failure::{RecoveryCause, RecoveryFailure};
 use partita_stored_run::groups::if_named;
 use partita_stored_run::node_record::Event;
+use partita_stored_run::{CheckOutcome, EndReason};
 use partita_target::ByGroup;
 use partita_targets::Contents;
 use tokio::time::{Instant, sleep};
 
+use super::patience;
 use crate::judge::cluster::members;
 use crate::judge::cluster::replica_agreement::{self, Look};
 use crate::run::cluster::node_status::{MemberLists, StatusPoller};
 use crate::run::cluster::replica_progress::{Progress, ReplicaProgress};
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
+use crate::run::lock;
 use crate::run::observe::recorder::Recorder;
 
 const PERIOD: Duration = Duration::from_millis(100);
@@ -85,7 +87,7 @@ pub(crate) async fn inspect(
     is_alarmed: bool,
     mut recovery: Recovery,
 ) -> Recovery {
-    if live.faults.cluster.lacks_member() {
+    if live.faults.cluster.lacks_member() || recovery.is_data_gone() || recovery.is_overdue {
         return recovery;
     }
     let (plan, exits) = (run.plan, live.faults.cluster.unexpected_exits());
@@ -106,7 +108,32 @@ pub(crate) async fn inspect(
     } else {
         run.target.facts().recovery_limit
     };
-    let (behind, is_stuck) = wait(run, live, followed, &crashed, limit).await;
+    let Some((mut behind, is_stuck)) = wait(run, live, followed, &crashed, limit, &recovery).await else {
+        return Recovery {
+            is_overdue: true,
+            cut_short: Some(EndReason::Interrupted),
+            ..recovery
+        };
+    };
+    if is_hurried {
+        // A replica is a finding of its own only if a leader has been ahead of it for the whole limit, and no fault was in its way.
+        let (facts, calm_since) = (
+            run.target.facts(),
+            lock(&live.clients.operations.service).disturbed(),
+        );
+        let has_lasted = |it: u64| {
+            Duration::from_nanos(live.recorder.now().saturating_sub(it.max(calm_since)))
+                >= facts.recovery_limit
+        };
+        let has_leader = !facts.has_leader || live.status.sole_leader().is_some();
+        let progress = live.status.progress();
+        for it in &mut behind {
+            let outrun = progress
+                .of(it.groups.first().map_or("", String::as_str))
+                .outrun_since(&it.nodes[0]);
+            it.cause = (has_leader && outrun.is_some_and(has_lasted)).then_some(RecoveryCause::StuckReplica);
+        }
+    }
     if has_survivors && is_stuck {
         recovery.lagging_survivors = behind.iter().flat_map(|it| it.nodes.clone()).collect();
     }
@@ -145,14 +172,16 @@ pub(crate) async fn inspect(
     recovery
 }
 
-/// Returns the replicas that are still behind and have not `crashed`, and whether they have not moved for as long as `limit`.
+/// Returns the replicas that are still behind and have not `crashed`, and whether they have not moved for as long as `limit`. That includes
+/// the time of the final reads. `None` if nothing has failed so far, and the run's hunt is over.
 async fn wait(
     run: &RunContext<'_>,
     live: &LiveCluster,
     followed: Option<Progress>,
     crashed: &BTreeSet<String>,
     limit: Duration,
-) -> (Vec<RecoveryFailure>, bool) {
+    recovery: &Recovery,
+) -> Option<(Vec<RecoveryFailure>, bool)> {
     let began = live.recorder.now();
     let elapsed = |time: u64| Duration::from_nanos(live.recorder.now() - time);
     let knows_since = followed.is_some() && !live.status.progress().shows_followers();
@@ -165,10 +194,7 @@ async fn wait(
         if !run.plan.placement.is_attached() {
             note_checksums(&live.status, &live.recorder, &mut by_checksum).await;
         }
-        let (of_statuses, mut late) = (
-            live.status.progress(),
-            Vec::<(RecoveryFailure, Option<u64>)>::new(),
-        );
+        let (of_statuses, mut late) = (live.status.progress(), Vec::<(RecoveryFailure, u64)>::new());
         for (group, members) in live.status.groups() {
             let (by_status, by_checksum) = (of_statuses.of(&group), by_checksum.of(&group));
             let (members, goals) = (
@@ -190,7 +216,18 @@ async fn wait(
                             .iter()
                             .all(|it| members.contains(it) && !crashed.contains(it))
                 });
-                late
+                let stands_since = |it: &RecoveryFailure, moved: Option<u64>| {
+                    let outrun = progress
+                        .outrun_since(&it.nodes[0])
+                        .map(|it| it.max(recovery.final_reads_began));
+                    // A run that was cut short has had no final reads.
+                    let outrun = outrun.filter(|_| recovery.final_reads_began > 0);
+                    outrun.unwrap_or(u64::MAX).min(moved.unwrap_or(0).max(began))
+                };
+                Vec::from_iter(
+                    late.into_iter()
+                        .map(|(it, moved)| (it.clone(), stands_since(&it, moved))),
+                )
             };
             // The status comes first: it was followed all along, so it knows since when.
             let mut own = behind(by_status, goals[0]);
@@ -200,21 +237,24 @@ async fn wait(
                     (failure.since, failure.noticed) = (None, Some(began));
                 }
             }
-            late.extend(own.into_iter().map(|(it, moved)| {
+            late.extend(own.into_iter().map(|(it, since)| {
                 (
                     RecoveryFailure {
                         groups: if_named(&group),
                         ..it
                     },
-                    moved,
+                    since,
                 )
             }));
         }
-        let is_stuck = |(_, moved): &(_, Option<u64>)| elapsed(moved.unwrap_or(0).max(began)) >= limit;
+        let is_stuck = |&(_, since): &(_, u64)| elapsed(since) >= limit;
         let any_is_stuck = late.iter().any(is_stuck);
         if late.is_empty() || any_is_stuck || elapsed(began) >= limit.saturating_mul(ADVANCING_FACTOR) {
             late.sort_by_key(|it| !it.0.groups.is_empty() && !is_stuck(it));
-            return (one_for_each_node(late.into_iter().map(|it| it.0)), any_is_stuck);
+            return Some((one_for_each_node(late.into_iter().map(|it| it.0)), any_is_stuck));
+        }
+        if recovery.failures.is_empty() && crashed.is_empty() && patience::is_overdue(run, elapsed(began)) {
+            return None;
         }
         sleep(PERIOD).await;
     }

@@ -8,7 +8,7 @@ use partita_history::{EventType, OpEvent, Value};
 use partita_nemesis::UnexpectedExit;
 use partita_simulator::{Call, CallOutcome, HostRun, Scenario, Violation};
 use partita_stored_run::evidence::expected::{Checking, Expected};
-use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
+use partita_stored_run::evidence::recovery_failure::{RecoveryCause, RecoveryFailure};
 use partita_stored_run::evidence::{Crash, Evidence, Identity, Load, Recovery};
 use partita_stored_run::node_record::{Entry, Event, Header, NodeRecord};
 use partita_stored_run::secrets::Secrets;
@@ -18,9 +18,12 @@ use partita_target::internal::stack_trace;
 use super::{Hosted, WORKLOAD};
 use crate::run::observe::crash;
 use crate::simulate::run_directory::TIME_ZERO;
+use crate::text::refusals::Refusals;
 
 /// Stands for the node of a crash, if the host has named none.
 const SOME_NODE: &str = "the host";
+/// The error of a call that has not ended.
+const NO_ANSWER: &str = "no answer";
 
 /// The events of the calls. Each call has the first process that is free, so one that is answered late keeps its own.
 pub(super) fn operations(run: &HostRun) -> Vec<OpEvent> {
@@ -55,7 +58,7 @@ pub(super) fn operations(run: &HostRun) -> Vec<OpEvent> {
 }
 
 fn completion(call: &Call, invoked: &OpEvent, end_us: u64) -> OpEvent {
-    let unanswered = (end_us, CallOutcome::Info("no answer".into()));
+    let unanswered = (end_us, CallOutcome::Info(NO_ANSWER.into()));
     let (at_us, outcome) = call.ended.as_ref().unwrap_or(&unanswered);
     let mut event = OpEvent {
         time: at_us * 1_000,
@@ -216,36 +219,38 @@ fn with_ending(mut evidence: Evidence, violation: &Violation, run: &HostRun) -> 
                 Some(it.began_us * 1_000) >= recovery.since
                     && violation.node.is_none_or(|leader| leader == it.node)
             };
-            let refusal = run
-                .calls
-                .iter()
-                .rev()
-                .filter(is_relevant)
-                .find_map(|it| match &it.ended {
+            let refused = Vec::from_iter(run.calls.iter().filter(is_relevant).filter_map(
+                |it| match &it.ended {
                     Some((_, CallOutcome::Fail(why) | CallOutcome::Info(why))) if !why.is_empty() => {
-                        Some((it.node, why))
+                        Some((it, why))
                     }
                     _ => None,
-                });
-            let symptom = match violation.node {
-                Some(_) => "a leader does not serve",
-                None => "no node leads",
+                },
+            ));
+            // As in a real run, the refusals of writes come first.
+            let commonest = |is_write: bool| {
+                let mut refusals = Refusals::default();
+                (refused.iter().filter(|it| it.0.value.is_some() == is_write))
+                    .for_each(|it| refusals.add(it.1));
+                refusals.commonest()
+            };
+            let cause = match violation.node {
+                Some(_) => RecoveryCause::LeaderDoesNotServe,
+                None => RecoveryCause::NoLeader,
             };
             recovery.has_read_all = false;
             recovery.failures.push(RecoveryFailure {
-                symptom: symptom.into(),
-                error: refusal.map(|(node, why)| format!("{node} last said: {why}")),
-                ..RecoveryFailure::new(what)
+                refusal: (commonest(true).or_else(|| commonest(false))).or_else(|| Some(NO_ANSWER.into())),
+                error: (refused.last()).map(|(call, why)| format!("{} last said: {why}", call.node)),
+                ..RecoveryFailure::of(cause, what)
             });
         }
-        Violation::LONE_APPEND => recovery.failures.push(RecoveryFailure {
-            symptom: "a lone append is not answered".into(),
-            ..RecoveryFailure::new(what)
-        }),
+        Violation::LONE_APPEND => {
+            (recovery.failures).push(RecoveryFailure::of(RecoveryCause::LoneAppendUnanswered, what));
+        }
         Violation::CATCHING_UP => recovery.failures.push(RecoveryFailure {
             nodes: violation.node.iter().map(ToString::to_string).collect(),
-            is_behind: true,
-            ..RecoveryFailure::new(what)
+            ..RecoveryFailure::of(RecoveryCause::StuckReplica, what)
         }),
         property => {
             (evidence.load.ended, *recovery) = (EndReason::Violation, Recovery::unfinished(None));

@@ -2,6 +2,7 @@
 
 mod findings;
 mod under_way;
+mod waiting;
 
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -14,6 +15,7 @@ pub(crate) use self::under_way::Activity;
 use partita_stored_run::EndReason;
 
 use self::under_way::UnderWay;
+use self::waiting::Waiting;
 use super::Hunt;
 use super::budget::Budget;
 use super::one_run::{self, Broken, Finished};
@@ -149,7 +151,7 @@ impl Runs<'_> {
     /// # Errors
     /// When there is none, and runs keep breaking, or all did, or the corpus can't be written.
     pub(crate) fn run(&self, hunt: &mut Hunt) -> anyhow::Result<Option<Finding>> {
-        let (runs, suppressions) = (hunt.dir.runs(), hunt.suppressions.clone());
+        let runs = hunt.dir.runs();
         let mut hunting = Hunting {
             how: self,
             steering: Steering::default(),
@@ -168,10 +170,16 @@ impl Runs<'_> {
             crashed: Vec::new(),
             hunt,
         };
-        let run = |(id, mut planned): (u64, Planned), turn: &Turn<'_>| {
+        let run = |(id, mut planned, waiting): (u64, Planned, Waiting), turn: &Turn<'_>| {
             let (began, is_guided) = (Instant::now(), planned.schedule.guide.is_some());
-            let ended = one_run::run(&planned.plan, is_guided, &runs, turn.is_outdated)
-                .and_then(|it| Ok(planned.adopt_guided(&it.0.run_dir).map(|()| it)?));
+            let ended = one_run::run(
+                &planned.plan,
+                is_guided,
+                waiting.hunt_ends,
+                &runs,
+                turn.is_outdated,
+            )
+            .and_then(|it| Ok(planned.adopt_guided(&it.0.run_dir).map(|()| it)?));
             let took = began.elapsed();
             let is_over = || (turn.is_outdated)() || (self.is_interrupted)();
             let invalid = ended.as_ref().ok().filter(|it| it.0.verdict == Verdict::Invalid);
@@ -180,8 +188,8 @@ impl Runs<'_> {
                     run: &outcome.run_dir,
                     plan: &planned.plan,
                     departures: None,
-                    suppressions: &suppressions,
-                    time_in_hunt: Some(self.budget.for_each_violation()),
+                    suppressions: &waiting.settled,
+                    time_in_hunt: Some(waiting.for_repeats(&self.budget)),
                     is_cancelled: &is_over,
                 };
                 // If no doubt can be stored, the violation stands.
@@ -225,10 +233,10 @@ impl Runs<'_> {
 
 impl Search for Hunting<'_> {
     /// With the id that it has while it is under way.
-    type Try = (u64, Planned);
+    type Try = (u64, Planned, Waiting);
     type Outcome = (u64, Planned, Ran);
 
-    fn next(&mut self) -> anyhow::Result<Option<(u64, Planned)>> {
+    fn next(&mut self) -> anyhow::Result<Option<Self::Try>> {
         let budget = self.how.budget;
         let is_late = match self.hunt.session.tally.finished {
             0 => self.began.elapsed() >= budget.total,
@@ -241,7 +249,7 @@ impl Search for Hunting<'_> {
             Some(planned) => Some(planned),
             None => self.draw()?,
         };
-        Ok(planned.map(|it| (self.begin(&it), it)))
+        Ok(planned.map(|it| (self.begin(&it), it, self.waiting())))
     }
 
     /// Runs that run would disturb the shrinking, and their own findings would wait for it.
@@ -277,7 +285,9 @@ impl Search for Hunting<'_> {
                 self.hunt.session.outages.add(&result.outages);
                 let dir = &mut self.hunt.dir;
                 dir.corpus.warnings.add(&result.warnings);
-                if outcome.verdict < Verdict::Unknown {
+                if let Some(why) = &result.overdue {
+                    dir.corpus.keep_unexplained(Some(run.clone()), why);
+                } else if outcome.verdict < Verdict::Unknown {
                     dir.release(&outcome.run_dir);
                 }
                 dir.corpus.target_version = target_version(&outcome.run_dir);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use anyhow::anyhow;
 use partita_checker::{Analysis, Verdict};
@@ -68,6 +68,7 @@ pub(super) fn as_carried_out(plan: &Plan, run: &Path) -> anyhow::Result<Plan> {
 pub(super) fn run(
     plan: &Plan,
     is_guided: bool,
+    hunt_ends: Option<SystemTime>,
     runs: &Path,
     is_cancelled: &dyn Fn() -> bool,
 ) -> Result<Finished, Broken> {
@@ -75,6 +76,7 @@ pub(super) fn run(
     let job = Job {
         keep_data: true,
         is_guided,
+        hunt_ends,
         election_ms: corpus.effort.election_ms(),
         crash_points: Some(corpus.crash_points),
         ..Job::default()
@@ -91,6 +93,9 @@ pub(super) fn run(
     let details = run.summary.details.clone();
     let mut result = RunResult {
         test_cases: run.evidence.load.test_cases.clone(),
+        overdue: (run.summary.checks.iter())
+            .find(|it| run.evidence.recovery.is_overdue && CheckKind::of(it) == CheckKind::Recovery)
+            .map(|it| format!("a run was {}", it.reason)),
         called: offered::called(plan, &run.history, &outcome.run_dir),
         reached: Reached::of(
             plan,

@@ -212,6 +212,8 @@ pub(crate) struct KeptRun {
 /// The result of a run.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct RunResult {
+    /// What to tell the user, if the hunt had no more time to wait for its cluster to recover.
+    pub(crate) overdue: Option<String>,
     pub(crate) observations: BTreeSet<Observation>,
     /// How many operations succeeded, and whether that is too few for the workload.
     pub(crate) operations: u64,

@@ -201,6 +201,22 @@ impl Source<'_> {
             .leak())
     }
 
+    /// The texts of `gone`.
+    pub(super) fn denials(&self, client: &toml_schema::Client) -> Result<Vec<&'static str>, String> {
+        let Some(gone) = &client.gone else {
+            return Ok(Vec::new());
+        };
+        self.parse(gone, |texts| {
+            match texts.all().iter().any(|it| it.trim().is_empty()) {
+                true => Err(
+                    "every error has an empty text: give the words that say that the data does not exist"
+                        .into(),
+                ),
+                false => Ok(texts.all().iter().map(|it| &*it.clone().leak()).collect()),
+            }
+        })
+    }
+
     /// The functions that a client program supports; by default, reads and writes of registers.
     fn of_program(
         &self,

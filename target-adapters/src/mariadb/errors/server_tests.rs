@@ -120,6 +120,12 @@ async fn errors_are_as_the_table_has_them() {
     )
     .await;
     crate::sql_session::tests::session(&SERVER, &node_at(server.at), "mysql").await;
+    let missing = ask(&mut server.connect().await, "SELECT * FROM gone").await;
+    let error = missing.unwrap_err().to_string();
+    assert!(
+        SERVER.facts().denials.iter().any(|it| error.contains(it)),
+        "{error}"
+    );
     drop(server);
     let Some(server) = Server::start(&GALERA).await else {
         return;

@@ -40,7 +40,7 @@ async fn a_refused_condition_is_certain_once_something_else_follows() {
         data.path(),
     );
     let deadline = Instant::now() + wait_limit();
-    while let Err(why) = make_stream(&[node_at(at)], None).await {
+    while let Err(why) = make_stream(&[node_at(at)], None, wait_limit(), None).await {
         assert!(Instant::now() < deadline, "{why}");
         sleep(Duration::from_millis(50)).await;
     }

@@ -250,3 +250,17 @@ async fn a_connection_that_breaks_during_commit_leaves_it_open(server: &Server, 
          SELECT 1 FROM partita_registers_2 WHERE value = '3' UNION SELECT 1 FROM partita_registers_3 WHERE value = '3'");
     assert_eq!(rows.await.unwrap().len(), 1, "it has happened");
 }
+
+#[tokio::test]
+async fn a_table_that_is_gone_is_denied() {
+    let Some(program) = installed() else { return };
+    let server = Server::start(&program).await;
+    run(&server.connect().await, &["DROP TABLE registers"]).await;
+    for (f, value) in [("read", Value::Null), ("write", Value::Int(1))] {
+        let error = server.perform(f, value, wait_limit()).await.error.unwrap();
+        assert!(
+            PLAIN.facts().denials.iter().any(|it| error.contains(it)),
+            "{error}"
+        );
+    }
+}

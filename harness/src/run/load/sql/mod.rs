@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use futures_util::future::LocalBoxFuture;
 use partita_stored_run::EndReason;
-use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
+use partita_stored_run::evidence::recovery_failure::{RecoveryCause, RecoveryFailure};
 use partita_stored_run::evidence::{Load, Recovery};
 
 use self::lanes::Lanes;
@@ -105,22 +105,24 @@ async fn play(run: &RunContext<'_>, live: &LiveCluster, lanes: &Arc<Lanes>) -> a
 /// Notes how the load has ended, and puts the test case of its first violation into the plan.
 async fn conclude(run: &RunContext<'_>, lanes: &Lanes, mut load: Load) -> anyhow::Result<Applied> {
     let mut recovery = Recovery::default();
-    let failure = |what: &str, why| {
-        vec![RecoveryFailure::new(format!(
-            "{what}, no session could be opened: {why}"
-        ))]
+    let failure = |what: &str, why: String| {
+        let what = format!("{what}, no session could be opened: {why}");
+        vec![RecoveryFailure {
+            refusal: Some(why),
+            ..RecoveryFailure::of(RecoveryCause::NoNodeServes, what)
+        }]
     };
     load.ended = EndReason::TimeLimit;
     if lanes.is_stopped.load(Relaxed) || lanes.database.has_exited() {
         load.ended = EndReason::Violation;
     } else if let Some(why) = lanes.database.down.get() {
-        recovery.failures = failure("after the crash", why.clone());
+        recovery.failures = failure("after the crash", why.to_string());
     } else {
         tokio::select! {
             biased;
             () = run.progress.interrupted() => load.ended = EndReason::Interrupted,
             served = lanes.database.serves() => if let Err(why) = served {
-                recovery.unproven = failure("after the last test case", why);
+                recovery.unproven = failure("after the last test case", why.to_string());
             },
         }
     }

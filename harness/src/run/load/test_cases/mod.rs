@@ -31,7 +31,7 @@ use partita_stored_run::RunFile;
 
 pub(super) use self::faults::Running;
 use partita_stored_run::EndReason;
-use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
+use partita_stored_run::evidence::recovery_failure::{RecoveryCause, RecoveryFailure};
 use partita_stored_run::evidence::{Load, Recovery};
 
 use self::search::Search;
@@ -123,9 +123,13 @@ async fn one_after_another(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::
         files::write(&run.directory, files::CRASH_POINTS, &text)?;
     }
     let has_exited = !cluster.unexpected_exits().is_empty();
-    let failure = |what: &str, error| RecoveryFailure {
+    let failure = |what: &str, error: Option<String>| RecoveryFailure {
+        refusal: error.clone(),
         error,
-        ..RecoveryFailure::new(format!("in {}, {what}", name(test_cases)))
+        ..RecoveryFailure::of(
+            RecoveryCause::NoNodeServes,
+            format!("in {}, {what}", name(test_cases)),
+        )
     };
     let ended = match trouble {
         _ if culprit.is_some() || has_exited => EndReason::Violation,

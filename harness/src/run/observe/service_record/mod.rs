@@ -9,6 +9,7 @@
 //!
 //! An operation counts for the node that its client was made for, so clients need not name nodes.
 
+mod refused;
 mod streak;
 #[cfg(test)]
 mod tests;
@@ -21,6 +22,7 @@ use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
 use partita_targets::Completion;
 use partita_workloads::OK_MIN;
 
+use self::refused::Refused;
 use self::streak::Streak;
 
 /// How often in a row all nodes must have responded alike. Once could be a leadership that has moved through them all.
@@ -147,6 +149,9 @@ pub(crate) struct ServiceRecord {
     served: BTreeMap<usize, u64>,
     /// After the load: the demands that are not met yet, each with its workers' operations since it was last tested.
     open: Option<BTreeMap<Demand, BTreeMap<usize, u32>>>,
+    /// After the load: the target's [denials](partita_targets::TargetFacts::denials).
+    denials: &'static [&'static str],
+    refused: Refused,
 }
 
 impl ServiceRecord {
@@ -189,6 +194,11 @@ impl ServiceRecord {
         self.disturbed = now;
     }
 
+    /// When it last did.
+    pub(crate) fn disturbed(&self) -> u64 {
+        self.disturbed
+    }
+
     /// An operation has ended.
     pub(crate) fn note(&mut self, it: &Ended<'_>) {
         if let Some(open) = &mut self.open {
@@ -211,6 +221,8 @@ impl ServiceRecord {
         let response = self.response(it, function);
         if self.open.is_none() {
             self.learn(function, it.home, response, is_ok);
+        } else {
+            self.note_refusal(function, it, response);
         }
         self.note_key(function, it, response);
         let demand = |node, level| Demand {
@@ -234,6 +246,17 @@ impl ServiceRecord {
             Outcome::Info if !function.is_read_only => Response::Error,
             Outcome::Info | Outcome::Fail => Response::Refusal,
         }
+    }
+
+    fn note_refusal(&mut self, function: Function, it: &Ended<'_>, response: Response) {
+        if it.completion.outcome == Outcome::Ok {
+            return self.refused.note_success(it.home, function);
+        }
+        let error = it.completion.error.as_deref().unwrap_or("refused");
+        if self.denials.iter().any(|it| error.contains(it)) {
+            self.refused.note_denial(it.home, it.ended, error);
+        }
+        (self.refused).note_failure(it.home, function, response == Response::Timeout, error);
     }
 
     /// Learns from the load what can be demanded.
@@ -358,6 +381,37 @@ impl ServiceRecord {
                 .collect()
         };
         self.open = Some(open.map(|demand| (demand, workers(demand))).collect());
+    }
+
+    /// From now on, an error with one of these texts denies that the data exists.
+    pub(crate) fn watch_for(&mut self, denials: &'static [&'static str]) {
+        self.denials = denials;
+    }
+
+    /// Whether the load has had a write acknowledged.
+    pub(crate) fn has_written(&self) -> bool {
+        (self.tallies.iter()).any(|(function, tally)| !function.is_read_only && tally.successes > 0)
+    }
+
+    /// If nothing has succeeded for so long, and the clients of every node were told that the data does not exist: since when, and in
+    /// which words.
+    pub(crate) fn denial(&self, lasting_ns: u64) -> Option<(u64, String)> {
+        self.refused.denial(self.nodes.len(), lasting_ns)
+    }
+
+    /// How the clients of these nodes are refused after the load; those of all nodes, if none is given.
+    pub(crate) fn refusal(&self, nodes: &[String]) -> Option<String> {
+        (self.refused).commonest(|node| nodes.is_empty() || nodes.contains(&self.nodes[node]))
+    }
+
+    /// Whether each function that worked has succeeded again at some node.
+    pub(crate) fn serves_somewhere(&self) -> bool {
+        self.open().all(|it| it.node.is_some())
+    }
+
+    /// Whether a failure is that of every node with clients.
+    pub(crate) fn concerns_all(&self, failure: &RecoveryFailure) -> bool {
+        failure.nodes == self.nodes
     }
 
     fn open(&self) -> impl Iterator<Item = Demand> {

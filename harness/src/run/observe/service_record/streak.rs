@@ -48,17 +48,13 @@ pub(super) fn failure(nodes: &[String], failed: &[(String, &Streak)]) -> Recover
     let noticed = streaks.map(|streak| streak.noticed);
     RecoveryFailure {
         nodes: nodes.to_vec(),
-        is_behind: false,
-        symptom: String::new(),
-        functions: Vec::new(),
-        groups: Vec::new(),
-        what: format!(
-            "{} {have} served no {}",
-            nodes.join(", "),
-            operations.join(" or ")
-        ),
         since,
         noticed: noticed.filter(|&noticed| noticed > since).min().flatten(),
         error: last.map(|(_, error)| format!("the last of {failures} tries ended with: {error}")),
+        ..RecoveryFailure::new(format!(
+            "{} {have} served no {}",
+            nodes.join(", "),
+            operations.join(" or ")
+        ))
     }
 }

@@ -193,3 +193,38 @@ fn the_load_goes_on_only_for_what_its_end_has_not_shown() {
         );
     }
 }
+
+#[test]
+fn data_is_denied_only_by_all_nodes_for_a_while_and_without_a_success() {
+    let (mut cluster, write) = (Cluster::new(false), op("write", "1"));
+    cluster.ask(&write, 30, "sss");
+    cluster.fault(&[]);
+    cluster.record.end_load(false);
+    cluster.record.watch_for(&["no"]);
+    let mut is_denied = |times, responses| {
+        cluster.ask(&write, times, responses);
+        cluster.record.denial(30).is_some()
+    };
+    assert!(!is_denied(20, "rrs"), "nodes that were replaced");
+    assert!(!is_denied(5, "rrr"), "nodes that still load their data");
+    assert!(!is_denied(1, "sss"));
+    assert!(!is_denied(20, "rri"), "a node that may have it");
+    assert!(is_denied(11, "rrr"));
+}
+
+#[test]
+fn the_refusal_of_writes_comes_before_that_of_reads_however_rare_it_is() {
+    let mut cluster = Cluster::new(false);
+    cluster.record.end_load(false);
+    cluster.ask(&op("read", "null"), 9, "rrs");
+    cluster.ask(&op("write", "1"), 1, "sis");
+    let refusal = |nodes: &[&str]| {
+        cluster
+            .record
+            .refusal(&Vec::from_iter(nodes.iter().map(|&it| it.into())))
+    };
+    assert_eq!(
+        [refusal(&[]), refusal(&["n1"]), refusal(&["n3"])],
+        [Some("perhaps".into()), Some("no".into()), None]
+    );
+}

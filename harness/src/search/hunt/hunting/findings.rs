@@ -224,9 +224,11 @@ impl Hunting<'_> {
             }
             self.hunt.session.sorting += began.elapsed();
             // Beside another violation, nothing has ruled out yet that a busy machine made the recovery late.
-            let is_doubtful = |it: &mut Case| {
-                it.fails() && it.signature.kind() == CheckKind::Recovery && !it.repeats() && before.len() > 1
-            };
+            let is_late =
+                |it: &Case| it.signature.kind() == CheckKind::Recovery && it.signature.is_incidental();
+            let is_beside_another =
+                !before.iter().all(is_late) && !cases.iter().any(|it| is_late(it) && it.repeats());
+            let is_doubtful = |it: &mut Case| it.fails() && is_late(it) && !it.repeats() && is_beside_another;
             for it in cases.extract_if(.., is_doubtful) {
                 confirmation::doubt_unrepeated_recovery(&finding.outcome.run_dir)?;
                 let run = it.run.file_name().map(|it| it.to_string_lossy().into_owned());
