@@ -52,12 +52,12 @@ mod tests {
     fn a_refusal_is_the_same_from_every_node_and_in_every_run() {
         let nodes = ["east", "west"].map(String::from);
         for refusal in [
-            "east is not the leader of term 7: ask 10.0.0.2:80 (west)",
-            "west is not the leader of term 12: ask 10.0.7.1:81 (east)",
+            "east is not the leader of term 7: ask west at 10.0.0.2:80",
+            "west is not the leader of term 12: ask east at 10.0.7.1:81",
         ] {
             assert_eq!(
                 normalised(refusal, &nodes),
-                "is not the leader of term #: ask # (#)"
+                "is not the leader of term #: ask # at #"
             );
         }
     }

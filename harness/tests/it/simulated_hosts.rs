@@ -199,7 +199,7 @@ fn each_way_not_to_recover_is_a_finding_of_its_own() {
     let found = sample.simulate(1, "--seeds 2 --shrink-time 0s");
     assert_eq!(
         symptoms(&found),
-        ["recovery, unavailable, a leader does not serve"]
+        ["recovery, unavailable, a leader does not serve, closed for good"]
     );
     assert!(
         found["groups"][0]["cases"][0]["story"]

@@ -255,7 +255,7 @@ async fn a_connection_that_breaks_during_commit_leaves_it_open(server: &Server, 
 async fn a_table_that_is_gone_is_denied() {
     let Some(program) = installed() else { return };
     let server = Server::start(&program).await;
-    run(&server.connect().await, &["DROP TABLE registers"]).await;
+    run(&server.connect().await, &["DROP SCHEMA public CASCADE"]).await;
     for (f, value) in [("read", Value::Null), ("write", Value::Int(1))] {
         let error = server.perform(f, value, wait_limit()).await.error.unwrap();
         assert!(
