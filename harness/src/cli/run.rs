@@ -6,6 +6,8 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use anyhow::anyhow;
+use clap::ArgGroup;
+use clap::builder::{ArgPredicate, Resettable};
 use partita_checker::Verdict;
 use partita_nemesis::sandbox::{self, EnterError};
 use partita_stored_run::cause::SMALL_PLAN;
@@ -27,10 +29,13 @@ use crate::run::{controller, phases};
 
 /// Arguments of `run`: the options that affect the run, and where and how its results appear.
 #[derive(clap::Args)]
+#[command(mut_group("planned", without_binary))]
+// Only the command line replaces the program of a plan, and no config file.
+#[command(mut_arg("binary", |it| it.default_value_if("plan", ArgPredicate::IsPresent, None)))]
 pub(super) struct Arguments {
     #[command(flatten)]
     request: RunRequest,
-    /// Run the plan in this file (the `plan.toml` of a run), with exactly its faults, instead of giving options
+    /// Run this `plan.toml` of a run, with exactly its faults and options; --binary may replace its program
     #[arg(long, value_name = "FILE", conflicts_with = "planned")]
     plan: Option<PathBuf>,
     /// Where to create the run directory
@@ -50,6 +55,12 @@ pub(super) struct Arguments {
     quiet: bool,
 }
 
+/// The options that a plan has settled.
+fn without_binary(planned: ArgGroup) -> ArgGroup {
+    let others = Vec::from_iter(planned.get_args().filter(|&it| it != "binary").cloned());
+    planned.arg(Resettable::<clap::Id>::Reset).args(others)
+}
+
 pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     if arguments.runs_dir.to_str().is_none() {
         return Err(Failure::usage(anyhow!(
@@ -61,7 +72,9 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     let quiet = arguments.quiet || arguments.json;
     let plan = match (&job.source, &arguments.plan) {
         (Source::Arguments, None) => Plan::for_run(arguments.request)?,
-        (Source::Arguments, Some(file)) | (Source::PlanFile(file), _) => read_plan(file, quiet)?,
+        (Source::Arguments, Some(file)) | (Source::PlanFile(file), _) => {
+            read_plan(file, arguments.request.binary, quiet)?
+        }
         (Source::Request(words), _) => {
             Plan::for_run(run_options::parse_command(words).map_err(Failure::Usage)?)?
         }
@@ -85,8 +98,8 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
     perform(&job.applied_to(plan).map_err(Failure::Usage)?, &results)
 }
 
-fn read_plan(file: &Path, quiet: bool) -> Result<Plan, Failure> {
-    let mut plan = Plan::read_for_run(file)?;
+fn read_plan(file: &Path, binary: Option<PathBuf>, quiet: bool) -> Result<Plan, Failure> {
+    let mut plan = Plan::read_for_run(file, binary)?;
     let small = std::fs::read(file.with_file_name(SMALL_PLAN));
     plan.is_shrunk = small.is_ok_and(|small| std::fs::read(file).is_ok_and(|it| it == small));
     let here = std::env::current_dir().unwrap_or_default();

@@ -177,10 +177,19 @@ impl Plan {
         })
     }
 
-    /// Like [`Plan::read`], for a run in this process: it starts the agents on the hosts, if there are any.
-    pub(crate) fn read_for_run(path: &Path) -> Result<Plan, Failure> {
+    /// Like [`Plan::read`], for a run in this process: it starts the agents on the hosts, if there are any. A `binary` replaces the
+    /// program of the nodes.
+    pub(crate) fn read_for_run(path: &Path, binary: Option<PathBuf>) -> Result<Plan, Failure> {
         let request = RunRequest::read(path).map_err(Failure::Usage);
+        let with_binary = |mut request: RunRequest| {
+            if binary.is_some() {
+                // Only the steps of this program's own servers can be checked.
+                (request.binary, request.invariants) = (binary, false);
+            }
+            request
+        };
         request
+            .map(with_binary)
             .and_then(Plan::given_for_run)
             .map_err(|failure| match failure {
                 Failure::Usage(error) => Failure::Usage(error.context(format!("`{}`", path.display()))),

@@ -17,7 +17,7 @@ use crate::verdict::failure::Failure;
 
 /// Conducts the test of the run in this directory. It returns only if that fails to begin.
 pub(crate) fn main(directory: &Path, job: &Job, quiet: bool) -> Result<(), Failure> {
-    let plan = job.applied_to(Plan::read_for_run(&RunFile::Plan.of(directory))?)?;
+    let plan = job.applied_to(Plan::read_for_run(&RunFile::Plan.of(directory), None)?)?;
     let programs = Programs::locate(&plan)?;
     partita_nemesis::virtual_servers::begin_test();
     let run = RunContext::supervised(&plan, programs, directory.to_owned(), quiet)?;
