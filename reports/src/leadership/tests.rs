@@ -292,6 +292,12 @@ fn a_leader_that_was_hit_and_never_changed_is_noted_everywhere() {
         None,
         "only a follower was hit"
     );
+    let mut outage = hit(&stays, "n1");
+    outage.history.faults = fault("pause", &["n1", "n2", "n3"], &[], 1_050, 1_950).into();
+    assert_eq!(
+        crate::no_failover(&outage).unwrap(),
+        "No failover was tested: whenever the leader, n1, was hit, too few nodes were left to take over."
+    );
     let moves = |ms: u64, node: &str| match (ms, node) {
         (..5_600, "n1") => Some(1),
         (4_000.., "n2") => Some(2),
