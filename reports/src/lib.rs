@@ -35,6 +35,7 @@ mod leadership;
 mod markdown;
 pub mod markup;
 mod missing_failover;
+mod operators_steps;
 mod report;
 mod run_words;
 mod save_reports;

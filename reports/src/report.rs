@@ -138,6 +138,7 @@ impl<'a> Report<'a> {
             .map(|it| self.run.sentence(it))
             .chain(self.missed_defect())
             .chain(gaps)
+            .chain(crate::operators_steps::note(&self.run.history))
             .chain(self.run.notes.iter().cloned())
             .chain(problem)
             .chain(unread)

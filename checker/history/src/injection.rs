@@ -10,6 +10,9 @@ use std::ops::Range;
 use crate::fault_span::Between;
 use crate::{FaultEvent, FaultOutcome, FaultPhase};
 
+/// The name of the events among the faults that are none: they begin and end the step that an operator took after a majority was lost.
+pub const AFTER_LOST_MAJORITY: &str = "after_lost_majority";
+
 /// One fault, from its injection to its healing.
 #[derive(Clone, Copy, Debug)]
 pub struct Injection<'a> {

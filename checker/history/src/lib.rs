@@ -40,6 +40,6 @@ pub use format::{ReadError, jsonl};
 pub use history::{
     Call, Dialect, History, KeyGroups, MicroOp, MicroOps, Moment, OpId, Operation, Outcome, PairingError, Row,
 };
-pub use injection::Injection;
+pub use injection::{AFTER_LOST_MAJORITY, Injection};
 pub use units_and_escaping::{clock, counted, duration, is_printable, printable};
 pub use value::Value;

@@ -197,6 +197,7 @@ impl RunRequest {
             without_calls: _,
             failed_test_case: _,
             crash_points: _,
+            despite: _,
             left_out: _,
             schedule: _,
             faults: _,

@@ -203,12 +203,14 @@ impl Plan {
     /// # Errors
     /// When something is unknown, out of range or impossible on this machine.
     pub(crate) fn new(request: RunRequest) -> anyhow::Result<Plan> {
-        Plan::settled(request)?.draw(ON_THIS_MACHINE)
+        Plan::settled(request)?.allow_named_shapes().draw(ON_THIS_MACHINE)
     }
 
     /// Like [`Plan::new`], for a run in this process: it starts the agents on the hosts, if there are any.
     pub(crate) fn for_run(request: RunRequest) -> Result<Plan, Failure> {
-        let plan = Plan::settled(request).map_err(Failure::Usage)?;
+        let plan = Plan::settled(request)
+            .map_err(Failure::Usage)?
+            .allow_named_shapes();
         plan.with_agents()?.draw(ON_THIS_MACHINE).map_err(Failure::Usage)
     }
 

@@ -199,17 +199,23 @@ impl Constraints<'_> {
     /// A fault of a set, aimed at the roles that promise to survive it if not all do. `None` if that leaves no shape.
     fn as_promised(&self, fault: &dyn Fault) -> anyhow::Result<Option<FaultKind>> {
         let mut kind = self.kind(fault, None)?;
-        if !unpromised::anywhere(self.target, fault.name()) {
-            return Ok(Some(kind));
-        }
-        let (roles, all) = (self.target.facts().roles, std::mem::take(&mut kind.shapes));
-        for role in roles {
-            if !unpromised::for_role(self.target, fault.name(), role.name) {
-                let aimed = faults_by_role::aim(fault, all.clone(), role.name, roles, self.nodes.len());
-                kind.shapes.extend(aimed.unwrap_or_default());
+        if unpromised::anywhere(self.target, fault.name()) {
+            let (roles, all) = (self.target.facts().roles, std::mem::take(&mut kind.shapes));
+            for role in roles {
+                if !unpromised::for_role(self.target, fault.name(), role.name) {
+                    let aimed = faults_by_role::aim(fault, all.clone(), role.name, roles, self.nodes.len());
+                    kind.shapes.extend(aimed.unwrap_or_default());
+                }
             }
         }
-        Ok(Some(kind).filter(|it| !it.shapes.is_empty()))
+        Ok(self.in_promised_shapes(fault, kind))
+    }
+
+    /// Leaves out the shapes that `without_faults` rules out. `None` if that leaves none.
+    fn in_promised_shapes(&self, fault: &dyn Fault, mut kind: FaultKind) -> Option<FaultKind> {
+        kind.shapes
+            .retain(|it| !unpromised::in_shape(self.target, self.nodes.len(), fault, it));
+        Some(kind).filter(|it| !it.shapes.is_empty())
     }
 
     /// The faults asked for, each once, in the shapes that are possible with these nodes; and what was left out of a
@@ -276,9 +282,15 @@ impl Constraints<'_> {
             if let Some(why) = self.lacks(fault, shape) {
                 bail!("fault `{name}` is not possible here: {why}; or leave it out");
             }
+            let mut kind = self.kind(fault, shape)?;
+            if shape.is_none_or(|it| it.starts_with('@')) {
+                kind = self.in_promised_shapes(fault, kind).with_context(|| {
+                    format!("`without_faults` rules out every shape of `{asked}`: to try one all the same, name it")
+                })?;
+            }
             kinds.push(Asked {
                 fault,
-                kind: self.kind(fault, shape)?,
+                kind,
                 as_listed: Some(asked.clone()),
             });
         }

@@ -290,6 +290,10 @@ pub(crate) struct RunRequest {
     #[arg(skip)]
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) spread_keys: bool,
+    /// The entries of `without_faults` with a shape that don't hold, because the user has asked for what they rule out.
+    #[arg(skip)]
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) despite: BTreeSet<String>,
     /// The faults left out of a set that was asked for, and why.
     #[arg(skip)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
@@ -372,6 +376,7 @@ impl Default for RunRequest {
             without_calls: BTreeSet::new(),
             failed_test_case: None,
             crash_points: CrashPoints::default(),
+            despite: BTreeSet::new(),
             left_out: BTreeMap::new(),
             schedule: Vec::new(),
             faults: Vec::new(),

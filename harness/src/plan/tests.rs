@@ -21,7 +21,7 @@ pub(super) fn asked_where(line: &str, obstacle: Obstacle) -> anyhow::Result<Plan
         seed: Some(7),
         ..request(line)?
     };
-    Plan::settled(request)?.draw(obstacle)
+    Plan::settled(request)?.allow_named_shapes().draw(obstacle)
 }
 
 /// A small definition, to which `[run]` can be added.

@@ -1,7 +1,7 @@
 //! What `without_faults` means. A run demands only what the system's makers promise.
 
 use anyhow::{Context, bail};
-use partita_nemesis::fault;
+use partita_nemesis::fault::{self, Exclusion, Fault};
 use partita_targets::Target;
 
 use super::nemesis_syntax::named;
@@ -36,14 +36,42 @@ pub(super) fn for_role(target: &dyn Target, fault: &str, role: &str) -> bool {
         .any(|it| it.is_none_or(|it| it == role))
 }
 
+/// The entries that have a shape, in a cluster of so many nodes.
+fn exclusions(target: &dyn Target, nodes: usize) -> impl Iterator<Item = Exclusion> {
+    let entries = target.facts().run_defaults.without_faults.iter();
+    entries.filter_map(move |entry| {
+        let (without_role, role) = fault::split_role(entry);
+        let (name, shape) = without_role.split_once(':')?;
+        let has_role = |&node: &usize| role.is_none_or(|it| it == target.facts().role(node).name);
+        Some(Exclusion {
+            entry: entry.clone(),
+            fault: (![CRASHES, KILL].contains(&name)).then(|| name.to_owned()),
+            shape: shape.to_owned(),
+            role: role.map(str::to_owned),
+            nodes: (0..nodes).filter(has_role).collect(),
+        })
+    })
+}
+
+/// Whether a cluster of so many nodes need not survive this shape of a fault.
+pub(super) fn in_shape(target: &dyn Target, nodes: usize, fault: &dyn Fault, shape: &str) -> bool {
+    exclusions(target, nodes).any(|it| it.rules_out(fault, shape))
+}
+
 pub(super) fn check(target: &dyn Target) -> anyhow::Result<()> {
     let facts = target.facts();
     for entry in facts.run_defaults.without_faults {
         let has = format!("`without_faults` of `{}` has `{entry}`", target.name());
-        let (name, role) = fault::split_role(entry);
+        let (without_role, role) = fault::split_role(entry);
+        let (name, shape) = named(without_role);
         let fault = fault::find(if name == CRASHES { KILL } else { name });
         let fault = fault
             .with_context(|| format!("{has}, which is none of `partita list faults`, nor `{CRASHES}`"))?;
+        let shapes = fault.shapes().iter().chain(fault.facts().shapes_on_request);
+        if let Some(shape) = shape.filter(|&shape| shapes.clone().all(|it| it.name != shape)) {
+            let kind = format!("shape of `{}`", fault.name());
+            bail!("{has}: {}", unknown(&kind, shape, shapes.map(|it| it.name)));
+        }
         let Some(role) = role else { continue };
         if facts.roles.is_empty() {
             bail!("{has}, but the nodes have no roles: leave out `@{role}`");
@@ -67,6 +95,27 @@ impl Plan {
         anywhere(self.target, fault)
     }
 
+    /// The entries with a shape that the faults of the run must keep within.
+    pub(crate) fn exclusions(&self) -> Vec<Exclusion> {
+        let all = exclusions(self.target, self.nodes.len());
+        all.filter(|it| !self.despite.contains(&it.entry)).collect()
+    }
+
+    /// Whether the run would skip this shape of the fault with this name.
+    pub(crate) fn rules_out(&self, name: &str, shape: &str) -> bool {
+        fault::find(name).is_some_and(|fault| self.exclusions().iter().any(|it| it.rules_out(fault, shape)))
+    }
+
+    /// A user who names a shape gets it. The plan records that, since hunts and shrinking name all shapes that they have drawn.
+    pub(super) fn allow_named_shapes(mut self) -> Plan {
+        let asked = self.nemesis.iter().map(|it| named(it));
+        let asked = Vec::from_iter(asked.filter_map(|(name, shape)| fault::find(name).zip(shape)));
+        let mut lifted = self.exclusions();
+        lifted.retain(|it| asked.iter().any(|&(fault, shape)| it.rules_out(fault, shape)));
+        self.options.despite.extend(lifted.into_iter().map(|it| it.entry));
+        self
+    }
+
     pub(crate) fn is_unpromised_at(&self, fault: &str, node: usize) -> bool {
         for_role(self.target, fault, self.target.facts().role(node).name)
     }
@@ -81,5 +130,37 @@ impl Plan {
         let mut asked = self.nemesis.iter().map(|it| named(it));
         self.is_unpromised_at(KILL, node)
             && !asked.any(|(name, shape)| name == KILL && shape.is_none_or(may_hit))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::plan::tests::Definition;
+
+    #[test]
+    fn a_shape_is_drawn_only_if_it_is_named() {
+        let store = Definition::with("[run]\nwithout_faults = ['kill:majority', 'partition:bridge']");
+        for asked in ["hard", "kill,stop,partition"] {
+            let plan = store.asked(&format!("--nodes 5 --nemesis {asked}")).unwrap();
+            let has = |name: &str, shape: &str| {
+                let kinds = plan.kinds().unwrap();
+                kinds
+                    .iter()
+                    .any(|it| it.name == name && it.shapes.iter().any(|it| it == shape))
+            };
+            assert!(has("kill", "minority") && has("stop", "one") && has("partition", "halves"));
+            assert!(!has("kill", "all") && !has("stop", "majority") && !has("partition", "bridge"));
+            assert!(!plan.is_unpromised("kill") && plan.exclusions().len() == 2);
+        }
+        let named = store.asked("--nodes 5 --nemesis kill:all").unwrap();
+        let stored = super::Plan::of(named.to_request()).unwrap();
+        assert!(!stored.rules_out("kill", "all") && stored.rules_out("partition", "bridge"));
+        let error = Definition::with("[run]\nwithout_faults = ['kill:most']")
+            .asked("")
+            .unwrap_err();
+        assert!(
+            error.to_string().contains("unknown shape of `kill` `most`"),
+            "{error}"
+        );
     }
 }

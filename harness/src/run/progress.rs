@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context;
-use partita_history::{FaultOutcome, FaultPhase, FaultValue, clock};
+use partita_history::{AFTER_LOST_MAJORITY, FaultOutcome, FaultPhase, FaultValue, clock};
 use serde::{Deserialize, Serialize};
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
@@ -220,6 +220,8 @@ fn describe_fault(time: u64, fault: &str, value: &FaultValue) -> Option<String> 
     let (what, evidence, nodes) = (&value.what, &value.evidence, value.nodes.join(", "));
     let text = match (value.phase, value.outcome) {
         (FaultPhase::Planned, _) => return None,
+        (FaultPhase::Injected, _) if fault == AFTER_LOST_MAJORITY => format!("begins: {evidence}"),
+        (FaultPhase::Healed, _) if fault == AFTER_LOST_MAJORITY => format!("ends: {evidence}"),
         (FaultPhase::Injected, Some(FaultOutcome::Took)) => format!("injected: {what}"),
         (_, Some(FaultOutcome::Skipped)) => format!("skipped: {evidence}"),
         (FaultPhase::Injected, _) => format!("injected, but not confirmed: {what} ({evidence})"),

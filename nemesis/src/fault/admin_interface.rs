@@ -54,6 +54,11 @@ pub trait ClusterOperator: Send + Sync {
         None
     }
 
+    /// The step that makes the nodes a cluster again after they have lost their majority, if they need one. It begins when it is awaited.
+    fn after_lost_majority(&self) -> Option<BoxFuture<'_, Result<(), String>>> {
+        None
+    }
+
     /// How long the members must have been connected before they accept a change of members.
     fn settling(&self) -> Duration;
 
@@ -141,7 +146,7 @@ fn abstains(status: &Option<Status>) -> bool {
 }
 
 /// The leader that a majority of all nodes reports, and the highest term in which they do.
-pub(super) fn acknowledged_leader(statuses: &[Option<Status>]) -> Option<(String, u64)> {
+pub(crate) fn acknowledged_leader(statuses: &[Option<Status>]) -> Option<(String, u64)> {
     let naming = |leader: &String| {
         statuses
             .iter()

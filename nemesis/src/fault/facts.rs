@@ -81,6 +81,10 @@ pub struct FaultFacts {
     pub breaks_promises: bool,
     /// Whether it may kill a node, and start it on the files that are left.
     pub crashes: bool,
+    /// Whether it ends the process of a node in another way.
+    pub stops: bool,
+    /// Whether it restarts its victims one after another.
+    pub is_rolling: bool,
     /// The shapes that Jepsen draws, if it has this fault. `--nemesis-flip-flop` prefers them.
     pub jepsen_shapes: &'static [&'static str],
     /// Whether it is possible for Maelstrom's nodes in virtual time.
@@ -121,6 +125,8 @@ impl Default for FaultFacts {
             units: &[],
             breaks_promises: false,
             crashes: false,
+            stops: false,
+            is_rolling: false,
             jepsen_shapes: &[],
             in_virtual_time: false,
             needs_real_time: true,

@@ -15,6 +15,7 @@ pub(super) const STOP: Builtin = Builtin {
     summary: "Stops node processes gracefully (SIGTERM), as a deployment does. Healing starts them again.",
     nodes_were: "stopped",
     isolates: true,
+    stops: true,
     roles: &[FaultRole::CleanRestart],
     inject: |hit| Box::pin(inject(hit)),
     on_containers: Some(Access::Restart),
@@ -51,9 +52,12 @@ pub(super) async fn stop(cluster: &Cluster, nodes: &[usize]) -> Evidence {
                 let state = cluster.wait_for_exit(node, pid, grace).await;
                 let state = state.map_or("still there".to_owned(), |state| state.to_string());
                 let grace = grace.as_secs();
-                evidence.doubt(format!(
-                    "{who} did not end within {grace} s and was killed: its process is {state}"
-                ));
+                let signal = cluster.command(node).unwrap_or_default().signal_to_end();
+                let hung = format!(
+                    "{who} hung: it did not end within {grace} s after {signal}, and was killed; its process is {state}"
+                );
+                // It comes first, since a long list is cut.
+                evidence = Evidence::uncertain(hung).and(evidence);
             }
         }
     }

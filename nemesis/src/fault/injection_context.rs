@@ -9,6 +9,7 @@ use partita_generator::possible_fault::FROM_START;
 use partita_generator::settings::Settings;
 use tokio::time::Instant;
 
+use super::absences::Away;
 use super::{BoxFuture, Capability, ClusterOperator, Context, Fault, Healed, Injected, LEADER};
 use crate::cluster::Cluster;
 use crate::fault_evidence::Evidence;
@@ -75,6 +76,8 @@ pub(super) struct Hit<'a> {
     pub(super) leaders: Vec<usize>,
     /// The last known role of each node before the fault.
     roles: BTreeMap<String, String>,
+    /// Keeps the victims absent until the fault is healed.
+    away: Arc<Away>,
 }
 
 impl<'a> Hit<'a> {
@@ -90,6 +93,7 @@ impl<'a> Hit<'a> {
         if let Some(why) = super::why_unsupported_shape(fault, shape, cluster.len(), true) {
             return Err(why);
         }
+        context.check_shape(fault, shape)?;
         // Taken at once, since another fault may strike while this one waits for a leader.
         let previous = cluster.last_hit();
         let def = def.or(nodes::PROCESS
@@ -132,7 +136,13 @@ impl<'a> Hit<'a> {
                 None => return Err(format!("there is no shape {shape}")),
             },
         };
+        let hit_at_once = match def.map(|it| it.course) {
+            _ if fault.facts().is_rolling => Vec::new(),
+            Some(Course::KillLeader) => [&victims.nodes[..], &leaders].concat(),
+            _ => victims.nodes.clone(),
+        };
         Ok(Hit {
+            away: Arc::new(context.take_away(fault, &hit_at_once, &leaders)?),
             context,
             cluster,
             name: fault.name(),
@@ -230,8 +240,13 @@ impl<'a> Hit<'a> {
         let names: Vec<String> = nodes.iter().map(|&node| self.cluster.name(node).into()).collect();
         let mut roles = self.roles.clone();
         roles.retain(|node, _| names.contains(node));
-        let undo =
-            |context| Box::pin(async { heal(context, nodes).await.into() }) as BoxFuture<'static, Healed>;
+        let away = Arc::clone(&self.away);
+        let undo = |context| {
+            Box::pin(async {
+                let _away = away;
+                heal(context, nodes).await.into()
+            }) as BoxFuture<'static, Healed>
+        };
         Injected {
             roles,
             links: self

@@ -22,6 +22,7 @@ pub(super) const LOST_DISK: Builtin = Builtin {
               empty disks, as new members if the system needs that.",
     nodes_were: "killed and lost its data",
     isolates: true,
+    stops: true,
     roles: &[FaultRole::DiskLoss],
     shapes: CORRUPTING_SHAPES,
     least_nodes: CORRUPTING_NODES,

@@ -12,6 +12,7 @@
 //! files. Right before a step that undoes data, it asks `Cluster::may_undo_data`. A fault from another crate implements [`Fault`]
 //! itself, and is registered with [`add`].
 
+mod absences;
 mod admin_interface;
 mod armed_disks;
 mod bandwidth_limit;
@@ -30,6 +31,7 @@ mod descriptor_limit;
 mod disk_call_trigger;
 mod disk_full;
 mod disk_io_common;
+mod exclusion;
 mod facts;
 mod failed_call;
 mod firewall;
@@ -89,7 +91,10 @@ use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Settings;
 pub use partita_target::{BoxFuture, Capability, Change, Changed, Maintenance, Status};
 
+pub(crate) use self::absences::Absences;
+pub(crate) use self::admin_interface::acknowledged_leader;
 pub use self::admin_interface::{ClusterOperator, NO_REPLICA, Rewinder};
+pub use self::exclusion::Exclusion;
 pub use self::facts::FaultFacts;
 pub(crate) use self::injection_context::counts_from_start;
 pub use self::injection_result::{Healed, Injected};
@@ -168,6 +173,12 @@ pub trait ClusterObserver: Send + Sync {
 
     /// The current status of each node, in the order of the cluster; `None` for one that does not answer. Members are sorted.
     fn look(&self) -> BoxFuture<'_, Vec<Option<Status>>>;
+
+    /// Whether a node was last asked for its status after that moment, gave it, and knew a leader if there is to be one.
+    fn has_rejoined(&self, node: usize, since: tokio::time::Instant) -> bool {
+        let _ = (node, since);
+        true
+    }
 
     /// The indexes of the nodes that were started in this role, such as `broker`. Unlike [`roles`](ClusterObserver::roles), it is fixed.
     fn nodes_of_role(&self, role: &str) -> Vec<usize> {

@@ -14,6 +14,8 @@ pub(super) const ROLLING_RESTART: Builtin = Builtin {
     nodes_were: "restarted",
     shapes: shapes![ALL.summary("all nodes"), FOLLOWERS],
     lasts: false,
+    stops: true,
+    is_rolling: true,
     inject: |hit| Box::pin(inject(hit)),
     on_containers: Some(Access::Restart),
     ..Builtin::PLAIN
@@ -26,6 +28,14 @@ async fn inject(hit: Hit<'_>) -> Injection {
             evidence.note(kill::left_out(hit.cluster, node));
             continue;
         }
+        let _away = match hit.context.take_next_away(hit.name, node).await {
+            Ok(away) => away,
+            Err(why) if restarted.is_empty() => return Err(why),
+            Err(why) => {
+                evidence.note(format!("it ended before {}: {why}", hit.cluster.name(node)));
+                break;
+            }
+        };
         restarted.push(node);
         evidence.add(graceful_stop::stop(hit.cluster, &[node]).await);
         evidence.add(kill::restart(hit.context.clone(), vec![node]).await);

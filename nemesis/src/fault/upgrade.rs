@@ -6,12 +6,16 @@ use super::injection_context::{Hit, Injection};
 use super::{ClusterOperator, Context, graceful_stop, kill};
 use crate::fault_evidence::Evidence;
 
+const NAME: &str = "upgrade";
+
 pub(super) const UPGRADE: Builtin = Builtin {
-    name: "upgrade",
+    name: NAME,
     summary: "Restarts nodes one after another with the other program (--binary-b). Healing restarts them with their own, or \
               all of them with the other one if the target can't go back.",
     nodes_were: "restarted with the other program",
     needs_other_program: true,
+    stops: true,
+    is_rolling: true,
     inject: |hit| Box::pin(inject(hit)),
     ..Builtin::PLAIN
 };
@@ -87,6 +91,11 @@ async fn roll(context: &Context, nodes: &[usize], other: bool) -> Evidence {
     };
     let mut evidence = Evidence::default();
     for nodes in nodes.chunks(at_once) {
+        let mut away = Vec::new();
+        for &node in nodes {
+            // No node may be left with the wrong program, so one that has waited in vain is restarted all the same.
+            away.push(context.take_next_away(NAME, node).await);
+        }
         evidence.add(change(context, nodes, other).await);
     }
     evidence

@@ -1,5 +1,6 @@
 //! Runs a schedule of faults, and heals all of them whatever happens.
 
+mod lost_majority;
 mod trigger;
 
 use std::collections::BTreeMap;
@@ -262,9 +263,18 @@ impl ScheduledFault {
             // The one before took longer than planned: the cluster must still work again before the next.
             let _ = stopped_before(&mut stop, Instant::now() + RECOVERY_PAUSE).await;
         }
+        let is_for_this_moment =
+            subject.is_some() || self.planned.when.is_some() || fault.shape_facts(shape).hits_previous;
+        let may_begin = async {
+            if !is_for_this_moment {
+                context.until_rejoined(fault).await;
+            }
+            context.until_repaired(fault).await;
+            fault::procedure::take_turn(context, fault).await
+        };
         let among_procedures = tokio::select! {
             biased;
-            turn = fault::procedure::take_turn(context, fault) => turn,
+            turn = may_begin => turn,
             () = stopped(&mut stop) => None,
         };
         if *stop.borrow() {
@@ -356,6 +366,10 @@ impl ScheduledFault {
         drop(among_procedures);
         context.cluster.end_milestones(self.planned.id);
         context.cluster.until_over(&self.strikes).await;
+        // A run that ends early leaves that to its recovery, if it has one.
+        if context.cluster.may_undo_data().is_ok() {
+            self.nemesis.repair_lost_majority().await;
+        }
     }
 
     fn skip(&self, began: u64, evidence: String) {

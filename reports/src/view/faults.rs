@@ -120,7 +120,10 @@ pub(super) fn lines(history: &History) -> Vec<(f64, String)> {
                 );
                 (seconds(from), text)
             };
-            if injected(fault) {
+            if fault.f == partita_history::AFTER_LOST_MAJORITY {
+                lines.push(line("began", (fault.time, fault.time), Some(fault)));
+                lines.extend(span.lifted.map(|at| line("ended", at, healed)));
+            } else if injected(fault) {
                 lines.push(line("injected", span.imposed, Some(fault)));
                 lines.extend(span.lifted.map(|at| line("healed", at, healed)));
             } else {

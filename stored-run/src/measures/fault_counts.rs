@@ -33,7 +33,10 @@ pub struct FaultEffects {
 /// Counts faults by name, and converts each tally to the caller's form.
 pub fn count_faults<T: From<FaultTally>>(events: &[FaultEvent]) -> BTreeMap<String, T> {
     let mut tallies: BTreeMap<&str, FaultTally> = BTreeMap::new();
-    for FaultEvent { f, value, .. } in events {
+    for FaultEvent { f, value, .. } in events
+        .iter()
+        .filter(|it| it.f != partita_history::AFTER_LOST_MAJORITY)
+    {
         let tally = tallies.entry(f).or_default();
         let column: fn(&mut FaultEffects) -> &mut u64 = match (value.phase, value.outcome) {
             (FaultPhase::Planned, _) => {

@@ -263,6 +263,13 @@ pub trait Stages: Debug + Sync + RefUnwindSafe {
         cluster: &'a [Node],
         source: Option<IpAddr>,
     ) -> Option<BoxFuture<'a, Result<(), String>>>;
+
+    /// Does what an operator does for a cluster that has lost its majority, when it is awaited; `None` if the cluster needs no operator.
+    fn after_lost_majority<'a>(
+        &'a self,
+        cluster: &'a [Node],
+        source: Option<IpAddr>,
+    ) -> Option<BoxFuture<'a, Result<(), String>>>;
 }
 
 impl Default for TargetFacts<'_> {

@@ -275,6 +275,38 @@ mod tests {
     use super::*;
     use crate::definition::reply::ResponseMatcher;
 
+    #[tokio::test]
+    async fn a_command_names_the_leader_and_each_node_that_is_asked() {
+        let folder = tempfile::tempdir().unwrap();
+        let text = r#"
+            node.command = "kv"
+            client.command = "client"
+            status = { command = ["echo", '{"leader": "n2"}'], leader = "/leader" }
+            change.remove.command = "sh -c 'echo {name} {leader_name} {asked_name} >>asked; test {asked_number} = 2 || ! echo busy'"
+            change.remove.fail = "busy"
+        "#;
+        let definition = crate::definition::parse::read(&folder.path().join("kv.toml"), text, None);
+        let (target, cluster) = (DefinedTarget::new(definition.unwrap()), crate::tests::cluster());
+        let remove = async |time| {
+            let administrator = DefinedAdministrator::new(target.clone(), &cluster, time).unwrap();
+            administrator.change(Change::Remove(2)).await
+        };
+        assert_eq!(
+            remove(PAUSE).await,
+            Changed::Rejected("no leader is known".into())
+        );
+        let limit = partita_skip::wait_limit();
+        target
+            .observer(&cluster, None, limit)
+            .unwrap()
+            .status(1)
+            .await
+            .unwrap();
+        assert_eq!(remove(limit).await, Changed::Done);
+        let asked = std::fs::read_to_string(folder.path().join("asked")).unwrap();
+        assert_eq!(asked, "n3 n2 n1\nn3 n2 n2\n");
+    }
+
     #[test]
     fn a_success_status_does_not_outweigh_the_body() {
         let how = validated::ChangeSpec {
@@ -287,6 +319,7 @@ mod tests {
         assert_eq!(of(200, r#"{"error": null}"#), Changed::Done);
         assert_eq!(of(409, r#"{"error": "no member"}"#), Changed::Done);
         assert_eq!(of(200, "ask n2"), Changed::Rejected("HTTP 200 ask n2".into()));
+        assert_eq!(of(REFUSAL, "busy"), Changed::Rejected("busy".into()));
         for (status, body) in [
             (200, r#"{"error": "no quorum"}"#),
             (200, r#"{"ok": false}"#),

@@ -240,6 +240,11 @@ impl Source<'_> {
             bootstrap,
             setup,
             settle: self.settle(&tables.cluster.settle, &later)?,
+            after_lost_majority: self.later_steps(
+                "[cluster] after_lost_majority",
+                &tables.cluster.after_lost_majority,
+                &later,
+            )?,
             role_for_steps: None,
             node_names: Vec::new(),
             can_be_attached: true,

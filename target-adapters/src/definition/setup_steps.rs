@@ -1,5 +1,5 @@
 //! Runs the steps that make started nodes a cluster: `bootstrap` once, `after_start` at each start of a node, and `setup` once
-//! all nodes are ready. Those of `settle` come before the final reads.
+//! all nodes are ready. Those of `settle` come before the final reads, and those of `after_lost_majority` when faults call for them.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -39,6 +39,8 @@ struct Progress {
     failure: Option<String>,
     /// The same for nodes whose `after_start` failed after their latest restart.
     failed_restarts: BTreeMap<usize, String>,
+    /// Why `after_lost_majority` has failed, when it was last taken.
+    failed_repair: Option<String>,
     members: Readability,
 }
 
@@ -66,8 +68,10 @@ impl LifeCycle {
     /// A node that a failed step keeps from coming back must not count against the system's recovery.
     pub(super) fn remarks(&self) -> Vec<Remark> {
         let progress = lock(&self.0);
-        let restarts = progress.failed_restarts.values().cloned().map(Remark::Breach);
-        restarts
+        let failed = progress.failed_restarts.values().chain(&progress.failed_repair);
+        failed
+            .cloned()
+            .map(Remark::Breach)
             .chain(progress.failure.clone().map(Remark::NoStart))
             .collect()
     }
@@ -170,6 +174,34 @@ impl DefinedTarget {
             made.map_err(|(StepError::NotYet(why) | StepError::Failed(why))| why)?;
         }
         Ok(())
+    }
+
+    /// Makes the steps of `after_lost_majority`, within the time that a recovery has.
+    pub(super) async fn repair(&self, cluster: &[Node], source: Option<IpAddr>) -> Result<(), String> {
+        let limit = self.facts().recovery_limit;
+        let deadline = tokio::time::Instant::now() + limit;
+        let steps = async {
+            for step in &self.definition.after_lost_majority {
+                loop {
+                    match self
+                        .attempt(step, cluster, self.node_for(step, cluster), source)
+                        .await
+                    {
+                        Ok(_) => break,
+                        Err(StepError::Failed(why)) => return Err(why),
+                        Err(StepError::NotYet(why)) if tokio::time::Instant::now() >= deadline => {
+                            return Err(format!("for {} s Partita was {why}", limit.as_secs()));
+                        }
+                        Err(StepError::NotYet(_)) => sleep(PAUSE).await,
+                    }
+                }
+            }
+            Ok(())
+        };
+        let result = steps.await;
+        let failure = result.as_ref().err();
+        self.progress().failed_repair = failure.map(|why| format!("After a majority was lost, {why}."));
+        result
     }
 
     fn fail(&self, why: String) -> String {

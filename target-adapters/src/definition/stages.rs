@@ -109,6 +109,14 @@ impl Stages for DefinedTarget {
     ) -> Option<BoxFuture<'a, Result<(), String>>> {
         (!self.definition.settle.is_empty()).then(|| Box::pin(self.is_settled(cluster, source)) as _)
     }
+
+    fn after_lost_majority<'a>(
+        &'a self,
+        cluster: &'a [Node],
+        source: Option<IpAddr>,
+    ) -> Option<BoxFuture<'a, Result<(), String>>> {
+        (!self.definition.after_lost_majority.is_empty()).then(|| Box::pin(self.repair(cluster, source)) as _)
+    }
 }
 
 /// Runs what a node needs before its first start.

@@ -206,6 +206,7 @@ pub(super) struct Cluster {
     pub(super) bootstrap: Option<Spanned<Steps>>,
     pub(super) setup: Option<Spanned<Steps>>,
     pub(super) settle: Option<Spanned<Steps>>,
+    pub(super) after_lost_majority: Option<Spanned<Steps>>,
     pub(super) start_limit: Option<Spanned<String>>,
     pub(super) recovery_limit: Option<Spanned<String>>,
     pub(super) least_nodes: Option<Spanned<u8>>,
@@ -465,7 +466,7 @@ pub(super) struct Call {
     pub(super) save: Variables,
 }
 
-/// A step of `bootstrap`, `after_start`, `setup` or `settle`.
+/// A step of `bootstrap`, `after_start`, `setup`, `settle` or `after_lost_majority`.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(super) struct Step {

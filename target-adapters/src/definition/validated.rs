@@ -47,6 +47,8 @@ pub(super) struct Definition {
     pub(super) setup: Vec<Step>,
     /// What must succeed before the final reads.
     pub(super) settle: Vec<Step>,
+    /// What an operator does for a cluster that has lost its majority.
+    pub(super) after_lost_majority: Vec<Step>,
     /// The index of the role that gets the steps which name none. Without one, they go to the first node.
     pub(super) role_for_steps: Option<usize>,
     /// These are the [facts](crate::TargetFacts) of the same names.

@@ -339,6 +339,11 @@ impl ClusterOperator for Operator {
         Some(self)
     }
 
+    fn after_lost_majority(&self) -> Option<BoxFuture<'_, Result<(), String>>> {
+        let stages = self.launcher.target.facts().stages?;
+        stages.after_lost_majority(&self.launcher.nodes, self.cluster.control_source())
+    }
+
     fn truncate_log(&self, leader: usize) -> BoxFuture<'_, bool> {
         Box::pin(async move {
             match self.administrator().filter(|_| self.may_truncate_logs) {

@@ -21,6 +21,7 @@ use partita_targets::{BoxFuture, Checksum, Node, Observer, Role, Status, Target}
 use rand::seq::IteratorRandom as _;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 
 use super::line_counter::LineCounter;
 use super::readiness::{Answer, Latest};
@@ -58,6 +59,8 @@ struct Seen {
     progress: Progress,
     /// By node, and then by group. The group without a name stands for the node itself.
     wellness: Vec<ByGroup<Wellness>>,
+    /// When each node was last asked.
+    asked_at: BTreeMap<usize, Instant>,
     /// The group that faults aim at. It stays while one of them holds it.
     aimed: String,
     held: Option<Weak<str>>,
@@ -97,6 +100,7 @@ impl StatusPoller {
             installed_in_all: None,
             progress: Progress::new(cluster.iter().map(|node| &node.name)),
             wellness: vec![partita_target::of_only_group(Wellness::default()); cluster.len()],
+            asked_at: BTreeMap::new(),
             aimed: String::new(),
             held: None,
             drawn: BTreeSet::new(),
@@ -240,8 +244,9 @@ impl StatusPoller {
                 _ = stop.wait_for(|&stop| stop) => return Ok(()),
                 _ = ticks.tick() => {}
             }
-            let answer = self.ask(node).await;
+            let (asked_at, answer) = (Instant::now(), self.ask(node).await);
             self.follow(node, &answer, recorder.now());
+            lock(&self.seen).asked_at.insert(node, asked_at);
             let has = BTreeSet::from_iter(answer.iter().flat_map(ByGroup::keys).cloned());
             // A replica that a running node has dropped begins anew if it comes back.
             let dropped = had.difference(&has).filter(|_| answer.is_ok());
@@ -331,7 +336,7 @@ impl StatusPoller {
         limit: Duration,
         hopeless: impl Fn() -> Option<String>,
     ) -> Result<(), String> {
-        let deadline = tokio::time::Instant::now() + limit;
+        let deadline = Instant::now() + limit;
         loop {
             self.poll_all().await;
             let unhealthy = lock(&self.seen)
@@ -339,7 +344,7 @@ impl StatusPoller {
                 .unhealthy(self.has_leader, self.has_definition);
             match unhealthy {
                 None => return Ok(()),
-                Some(it) if tokio::time::Instant::now() >= deadline => {
+                Some(it) if Instant::now() >= deadline => {
                     return Err(format!("after {} s: {}", limit.as_secs(), it.told()));
                 }
                 Some(_) => {}
@@ -462,6 +467,12 @@ impl fault::ClusterObserver for StatusPoller {
                 .filter_map(|(node, it)| Some((&*node.name, it.as_ref()?)));
             timeline::present_roles(&Vec::from_iter(answered))
         })
+    }
+
+    fn has_rejoined(&self, node: usize, since: Instant) -> bool {
+        let seen = lock(&self.seen);
+        let is_well = seen.wellness[node].values().all(|it| it.unwell_since.is_none());
+        is_well && seen.asked_at.get(&node).is_some_and(|&it| it >= since)
     }
 
     fn nodes_of_role(&self, role: &str) -> Vec<usize> {

@@ -230,7 +230,7 @@ async fn all_exited(cluster: &Cluster) {
 }
 
 /// The nemesis of the cluster, which records and shows each fault.
-fn nemesis(run: &RunContext<'_>, live: &LiveCluster) -> schedule::Nemesis {
+pub(crate) fn nemesis(run: &RunContext<'_>, live: &LiveCluster) -> schedule::Nemesis {
     let (progress, recorder) = (run.progress.clone(), Arc::clone(&live.recorder));
     let clock = Arc::clone(&live.recorder);
     let clients = Arc::clone(&live.clients);

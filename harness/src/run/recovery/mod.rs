@@ -145,6 +145,7 @@ async fn heal(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<Option
     let cluster = &live.faults.cluster;
     cluster.final_heal()?;
     live.launcher.restarter.hurry();
+    super::load::nemesis(run, live).repair_lost_majority().await;
     if run.plan.changes_members() {
         let done = fault::restore_members(&live.faults).await;
         run.facts.list("members restored", &done);

@@ -336,6 +336,11 @@ impl Hunt {
         if self.plan.nodes.len() != schedule.nodes {
             options.nodes = Some(node_names(schedule.nodes));
         }
+        // The run would only skip them, and then count as not exercised.
+        let is_whole = self.plan.nodes.len() == schedule.nodes;
+        options
+            .faults
+            .retain(|it| !(is_whole && self.plan.rules_out(&it.fault, &it.shape)));
         options.name_faults();
         if self.space.test_cases.is_some() && options.workload == self.space.test_cases {
             options.faults.clear();

@@ -1,4 +1,4 @@
-//! Parses the steps of `bootstrap`, `after_start`, `setup` and `settle`.
+//! Parses the steps of `bootstrap`, `after_start`, `setup`, `settle` and `after_lost_majority`.
 
 use toml::Spanned;
 
@@ -66,13 +66,24 @@ impl Source<'_> {
 
     /// The steps of `[cluster] settle`, which are repeated until they succeed.
     pub(super) fn settle(&self, table: &Option<Spanned<Steps>>, words: &[&str]) -> Result<Vec<Step>, String> {
-        let mut saved = Vec::new();
-        let mut steps = self.steps("[cluster] settle", table, words, &mut saved)?;
-        if let Some(table) = table.as_ref().filter(|_| !saved.is_empty()) {
-            return Err(self.wrong(table.span(), "`save` is for [cluster] bootstrap and setup"));
-        }
+        let mut steps = self.later_steps("[cluster] settle", table, words)?;
         steps.iter_mut().for_each(|step| step.is_retried = true);
         Ok(steps)
+    }
+
+    /// Steps that come after the start, and so can't save values.
+    pub(super) fn later_steps(
+        &self,
+        key: &str,
+        table: &Option<Spanned<Steps>>,
+        words: &[&str],
+    ) -> Result<Vec<Step>, String> {
+        let mut saved = Vec::new();
+        let steps = self.steps(key, table, words, &mut saved)?;
+        match table.as_ref().filter(|_| !saved.is_empty()) {
+            Some(table) => Err(self.wrong(table.span(), "`save` is for [cluster] bootstrap and setup")),
+            None => Ok(steps),
+        }
     }
 
     fn step_query(&self, table: &Spanned<toml_schema::Step>, words: &[&str]) -> Result<Query, String> {

@@ -301,7 +301,7 @@ fn mistakes_in_variants_roles_and_steps_are_reported_with_their_line() {
             17,
             "not a JSON pointer",
         ),
-        ("[cluster]\nsetup = [{ program = \"init\" }]", 1, "shared = true"),
+        ("[cluster]\nsetup = [{ program = \"init\" }]", 17, "shared = true"),
         (
             "[register.write]\nput = \"/{key}/{value}\"\nsave = { v = \"/v\" }",
             16,
