@@ -29,7 +29,7 @@ pub(super) fn main(system: &Arguments) -> Result<Verdict, Failure> {
     let open = check
         .open
         .iter()
-        .map(|it| format!("  NO RESULT with {}\n", partita_history::printable(it)));
+        .map(|it| format!("  NO RESULT with {}\n", indented(it)));
     let kept = check
         .kept
         .iter()
@@ -42,15 +42,18 @@ pub(super) fn main(system: &Arguments) -> Result<Verdict, Failure> {
     }
     let verdict = check.verdict()?;
     if verdict == Verdict::Valid && !check.open.is_empty() {
-        print(
-            "\nThe nodes start, and the clients' calls work. But not every trial above has passed, so read why.\n",
-        );
+        print("\nThe calls above work. But not every trial has passed, so read why.\n");
     } else if verdict == Verdict::Valid {
         print(
             "\nThe nodes start, and the calls above work. `partita run` adds concurrent clients and faults.\n",
         );
     }
     Ok(verdict)
+}
+
+/// A text that may quote logs, line by line.
+fn indented(text: &str) -> String {
+    Vec::from_iter(text.lines().map(|it| partita_history::printable(it).to_string())).join("\n    ")
 }
 
 fn summary_text(target: &dyn Target, version: &str, seen: &SmokeTest, possible: &Plan) -> String {

@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context;
-use partita_checker::Verdict;
 use partita_checker::findings::Fate;
-use partita_history::{FaultPhase, History, Outcome, Value, object, printable};
+use partita_checker::{AnomalyKind, Verdict};
+use partita_history::{FaultOutcome, FaultPhase, History, Outcome, Value, object, printable};
 use partita_reports::Report;
 use partita_stored_run::evidence::Doubt;
 use partita_stored_run::secrets::Secrets;
@@ -93,6 +93,8 @@ pub(crate) struct Failed {
     pub(crate) is_never_right: bool,
     /// Whether that is only a node that lags.
     pub(crate) is_lag: bool,
+    /// What to write into the definition if the system is meant to behave so.
+    cure: Option<&'static str>,
 }
 
 /// How a trial has ended.
@@ -100,6 +102,8 @@ pub(crate) enum Ending {
     /// With what the check of the trace has said, if there is one.
     Passed(Option<String>),
     Failed(Failed),
+    /// Its nodes did not start, for this reason.
+    NoStart(String),
     /// It has shown nothing, for this reason.
     Open(String),
 }
@@ -165,7 +169,7 @@ impl Trial {
         match (applies(plan) && !is_cancelled()).then(|| self.run(plan, folder, is_cancelled))? {
             Ending::Failed(failed) => Some(failed),
             // A control only ever adds a doubt, so whatever keeps it from running leaves the verdict as it is.
-            Ending::Passed(_) | Ending::Open(_) => None,
+            Ending::Passed(_) | Ending::NoStart(_) | Ending::Open(_) => None,
         }
     }
 
@@ -203,7 +207,8 @@ impl Trial {
         if plan.is_unpromised(name) || name == STOP && may_lose_all {
             return None;
         }
-        shapes.iter().find_map(|shape| {
+        let mut shapes = shapes.iter().filter(|shape| !plan.rules_out(name, shape));
+        shapes.find_map(|shape| {
             let table = format!("faults = ['{name}:{shape}']\nat_ms = {FAULT_AT_MS}\nfor_ms = {FAULT_MS}");
             let table = toml::from_str(&table).ok()?;
             calm.varied(|it| (it.schedule, it.time_limit_ms) = (vec![table], Some(FAULT_AT_MS + LOAD_MS)))
@@ -228,6 +233,9 @@ impl Trial {
                 .checks_with(Verdict::Invalid)
                 .filter(|&it| may_explain(it)),
         );
+        if outcome.verdict == Verdict::HarnessFailure && outcome.time_zero_us.is_none() {
+            return Ok(Ending::NoStart(outcome.summary.reason));
+        }
         // A failed assertion, for example, casts no doubt on the definition, but is no pass either.
         let has_other_violation = outcome.verdict == Verdict::Invalid && checks.is_empty();
         if has_other_violation || [Verdict::HarnessFailure, Verdict::Unknown].contains(&outcome.verdict) {
@@ -246,6 +254,7 @@ impl Trial {
                 shown,
                 is_never_right: false,
                 is_lag: false,
+                cure: None,
             }));
         }
         if checks.is_empty() {
@@ -261,7 +270,7 @@ impl Trial {
                 }
                 true => Ending::Passed(of_trace.map(|it| it.reason.clone())),
                 false => {
-                    Ending::Open(why_no_effect(&outcome.run_dir).unwrap_or_else(|| outcome.reason.clone()))
+                    Ending::Open(why_unconfirmed(&outcome.run_dir).unwrap_or_else(|| outcome.reason.clone()))
                 }
             });
         }
@@ -285,10 +294,18 @@ impl Trial {
         );
         let of_model = run.summary.checks.first().filter(|_| facts.definition.is_some());
         let lag = of_model.and_then(|it| lagging_reads::node(it, &run.history).map(lagging_reads::sentence));
+        let lag = lag.or_else(|| {
+            let node = lagging_reads::node_after_fault(of_model?, &run.history)?;
+            Some(lagging_reads::sentence_after(
+                node,
+                self.fault.map(|_| self.what)?,
+            ))
+        });
         let has_read_nothing =
             object::find(plan.workload.object()).is_some() && reads(&run.history) == Some(false);
         Ok(Ending::Failed(Failed {
             trial: self,
+            cure: cure(&control, &checks, &run),
             checks,
             run: outcome.run_dir.clone(),
             shown: Secrets::of(&run).hide(&printable(lag.as_ref().unwrap_or(&shown))),
@@ -298,15 +315,31 @@ impl Trial {
     }
 }
 
-fn why_no_effect(run: &Path) -> Option<String> {
+/// For a control with this plan, in whose run these checks have failed.
+fn cure(control: &Plan, checks: &[CheckKind], run: &Run) -> Option<&'static str> {
+    let stop = control.faults_of((STOP, None)).next()?;
+    let mut anomalies = run.summary.checks.iter().flat_map(|it| &it.anomalies);
+    if anomalies.any(|it| it.kind() != AnomalyKind::StaleRead) && checks.iter().any(|it| it.is_of_history()) {
+        return Some(
+            "if it need not keep its data, write without_faults = [\"crashes\", \"stop\"] under [run]",
+        );
+    }
+    (stop.shape == "all" && control.nodes.len() > 1 && checks.contains(&CheckKind::Recovery)).then_some(
+        "if it needs an operator after all nodes were down, give [cluster] after_lost_majority, or write \
+         without_faults = [\"kill:majority\"] under [run]",
+    )
+}
+
+fn why_unconfirmed(run: &Path) -> Option<String> {
     let mut faults = partita_stored_run::history(run).ok()??.faults.into_iter();
-    let evidence = faults
-        .find(|it| it.value.phase == FaultPhase::Injected)?
-        .value
-        .evidence;
+    let injected = faults.find(|it| it.value.phase == FaultPhase::Injected)?.value;
+    let how = match injected.outcome {
+        Some(FaultOutcome::Skipped) => "it was skipped",
+        _ => "it did not go as planned",
+    };
     Some(format!(
-        "it had no effect: {:.400}",
-        Secrets::given(run).hide(&evidence)
+        "{how}: {:.400}",
+        Secrets::given(run).hide(&injected.evidence)
     ))
 }
 
@@ -340,13 +373,7 @@ impl Failed {
         if self.is_lag {
             return format!("with one client and {what}");
         }
-        let has_lost = self.trial.fault.is_some_and(|it| it.0 == STOP)
-            && self.checks.iter().any(|it| it.is_of_history());
-        let cure = if has_lost {
-            " (if it need not keep its data, write without_faults = [\"crashes\", \"stop\"] under [run])"
-        } else {
-            ""
-        };
+        let cure = self.cure.map_or_else(String::new, |it| format!(" ({it})"));
         let suspect = match self.checks[..] {
             [CheckKind::Consensus] => "the nodes report their steps".into(),
             _ => format!("the definition describes {tries}"),

@@ -66,6 +66,7 @@ mod narrow_windows;
 mod new_samples;
 mod nightly;
 mod online_checker;
+mod operator;
 mod other_servers;
 mod outputs;
 mod own_files;

@@ -29,6 +29,14 @@ impl Attempt {
         self.expected.is_some() && self.completion.outcome == Outcome::Fail
     }
 
+    /// Whether it has ended without any answer.
+    pub(super) fn is_unanswered(&self) -> bool {
+        let error = self.completion.error.as_deref().unwrap_or_default();
+        self.completion.outcome == Outcome::Info
+            && Cause::of(error).is_none()
+            && !error.starts_with(Completion::UNLISTED)
+    }
+
     /// Whether it has succeeded, with a value that a client could have written, but not with the expected one.
     pub(super) fn is_other_value(&self) -> bool {
         self.expected.is_some()

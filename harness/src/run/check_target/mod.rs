@@ -9,6 +9,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
+use anyhow::anyhow;
 use partita_checker::{ObjectLevel, Verdict};
 
 use self::try_each_function::SmokeTest;
@@ -67,6 +68,8 @@ pub(crate) struct TargetCheck {
     pub(crate) kept: Vec<PathBuf>,
     /// A plan with every fault that is possible.
     pub(crate) possible: Plan,
+    /// The trial whose nodes did not start, and why.
+    no_start: Option<(&'static str, String)>,
     client_errors: String,
 }
 
@@ -114,6 +117,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
     })?;
     let mut seen = run.runtime.block_on(try_each_function::attempt(&run));
     let (mut passed, mut open, mut kept) = (Vec::new(), Vec::new(), Vec::new());
+    let mut no_start = None;
     if let Ok(seen) = &mut seen
         && seen.tried.iter().all(|it| it.expected.is_none())
     {
@@ -143,8 +147,10 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
             if let Ending::Failed(failed) = &ending
                 && failed.is_lag
             {
-                lag = Some(failed.shown.clone());
+                let shown = failed.shown.clone();
                 ending = attempt(eventual.as_ref());
+                // What fails at the weaker level too is more than a lag.
+                lag = lag.or((!matches!(ending, Ending::Failed(_))).then_some(shown));
             }
             if !matches!(ending, Ending::Passed(_)) && directory.exists() {
                 kept.push(directory);
@@ -155,6 +161,11 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
                     passed.push(format!("{}{}", trial.what, of_trace.unwrap_or_default()));
                 }
                 Ending::Open(why) => open.push(format!("{}: {why}", trial.what)),
+                Ending::NoStart(_) if run.progress.is_interrupted() => {}
+                Ending::NoStart(why) => {
+                    no_start = Some((trial.what, why));
+                    break;
+                }
                 Ending::Failed(it) => {
                     seen.unconfirmed
                         .push(format!("the workload fails {}: {}", it.suspects(), it.shown));
@@ -185,6 +196,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
         open,
         kept,
         possible,
+        no_start,
         client_errors,
     })
 }
@@ -192,6 +204,10 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
 impl TargetCheck {
     /// Valid if everything was confirmed, or an error with advice if an operation did not end as expected.
     pub(crate) fn verdict(&self) -> Result<Verdict, Failure> {
+        if let Some((trial, why)) = &self.no_start {
+            let error = anyhow!("the cluster has started before, but not for the trial with {trial}: {why}");
+            return Err(Failure::Harness(error));
+        }
         let (tried, client_errors) = (&self.seen.tried, &self.client_errors);
         match tried.iter().filter(|it| it.expected.is_some()).count() {
             0 if self.seen.unconfirmed.is_empty() => Ok(Verdict::Valid),

@@ -105,11 +105,16 @@ async fn with_cluster(run: &RunContext<'_>, cluster: &std::sync::Arc<Cluster>) -
             let is_elsewhere = tried.last().is_some_and(|it: &Attempt| it.node != attempt.node);
             let may_lag = is_elsewhere && number > 0 && object::signature_in(object, f).is_read_only;
             let deadline = Instant::now() + APPLY_LIMIT;
-            while may_lag && attempt.is_other_value() && Instant::now() < deadline {
+            // A node that is still joining may also drop its connections.
+            while may_lag
+                && (attempt.is_other_value() || attempt.is_unanswered())
+                && Instant::now() < deadline
+            {
                 sleep(PAUSE).await;
                 let earlier =
                     std::mem::replace(&mut attempt, caller.call(object, node, &op, expected).await?);
-                lagging = lagging.or(attempt.expected.is_none().then_some(earlier.node));
+                let has_lagged = earlier.is_other_value() && attempt.expected.is_none();
+                lagging = lagging.or(has_lagged.then_some(earlier.node));
             }
             tried.push(attempt);
         }
