@@ -20,7 +20,7 @@ pub(crate) struct BruteForce<'a> {
     before: Vec<u64>,
     /// How many steps all questions together may take; none if each may take [`BruteForce::STEPS_MAX`].
     left: Option<Cell<usize>>,
-    /// Whether an operation of unknown outcome is left out where no other could see its effect.
+    /// Whether an operation of unknown outcome is left out where no other could see its effect, and such states count as one.
     prunes: bool,
     states: Rc<RefCell<States>>,
 }
@@ -33,6 +33,8 @@ struct States {
     ids: FxHashMap<Rc<Value>, u32>,
     /// By state and then by operation.
     next: Vec<u32>,
+    /// The first state that no operation can see. It stands for all such states, such as the many orders of unread appends.
+    unseen: Option<u32>,
 }
 
 /// No such step.
@@ -134,7 +136,7 @@ impl<'a> BruteForce<'a> {
 
     /// The number of a state; new ones count as steps.
     fn intern(&self, state: Value, steps: &mut usize) -> u32 {
-        let States { values, ids, next } = &mut *self.states.borrow_mut();
+        let States { values, ids, next, .. } = &mut *self.states.borrow_mut();
         if let Some(&id) = ids.get(&state) {
             return id;
         }
@@ -155,14 +157,20 @@ impl<'a> BruteForce<'a> {
             UNKNOWN => {
                 let before = Rc::clone(&self.states.borrow().values[state as usize]);
                 let after = self.specification.step(&before, self.candidates[operation].class);
-                let is_optional = self.prunes && self.candidates[operation].deadline.is_none();
                 let is_seen = |state: &Value| {
                     self.candidates
                         .iter()
                         .any(|it| self.specification.may_see(state, it.class))
                 };
-                let after = after.filter(|after| !is_optional || is_seen(after));
-                let next = after.map_or(IMPOSSIBLE, |after| self.intern(after, steps));
+                let next = match after {
+                    Some(after) if !self.prunes || is_seen(&after) => self.intern(after, steps),
+                    Some(after) if self.candidates[operation].deadline.is_some() => {
+                        let known = self.states.borrow().unseen;
+                        let unseen = known.unwrap_or_else(|| self.intern(after, steps));
+                        *self.states.borrow_mut().unseen.insert(unseen)
+                    }
+                    _ => IMPOSSIBLE,
+                };
                 self.states.borrow_mut().next[at] = next;
                 next
             }
