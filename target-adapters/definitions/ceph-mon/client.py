@@ -34,7 +34,7 @@ class NotSent(Exception):
 class Session:
     """A connection of librados, which begins at the request's monitor. If that breaks, librados goes on to another by itself."""
 
-    def __init__(self, request: Message, patience_s: int) -> None:
+    def __init__(self, request: Message) -> None:
         self.first: str = request["node"]
         self.log = tempfile.TemporaryFile()  # noqa: SIM115
         options = {
@@ -45,7 +45,6 @@ class Session:
             "auth_service_required": "none",
             "client_mount_timeout": "2",
             "mon_client_hunt_interval": "0.5",
-            "rados_mon_op_timeout": str(patience_s),
             "ms_async_op_threads": "1",
             "log_file": f"/proc/self/fd/{self.log.fileno()}",
             "log_to_file": "true",
@@ -57,6 +56,10 @@ class Session:
         except rados.Error as error:
             self.close()
             raise NotSent(f"not connected: {error}") from error
+
+    def obey_timeout(self, request: Message) -> None:
+        """The leader commits one waiting write at a time, so commands that nobody awaits any more would keep new ones from being served."""
+        self.cluster.conf_set("rados_mon_op_timeout", str(math.ceil(request["timeout_ms"] / 1000)))
 
     def command(self, prefix: str, **arguments: str) -> bytes:
         code, output, text = self.cluster.mon_command(json.dumps({"prefix": prefix, **arguments}), b"")
@@ -113,8 +116,8 @@ def checksum(session: Session, node: str) -> Message:
 def administer(request: Message) -> Any:
     if request["f"] == "status":
         return status(request["node"])
-    # A change that waited on could take effect after Partita has begun the next.
-    with closing(Session(request, math.ceil(request["timeout_ms"] / 1000))) as session:
+    with closing(Session(request)) as session:
+        session.obey_timeout(request)
         if request["f"] == "checksum":
             return checksum(session, request["node"])
         if request["f"] == "remove":
@@ -161,7 +164,8 @@ class Clients:
         try:
             if request["f"] == "close":
                 return {}
-            session = session or Session(request, patience_s=10)
+            session = session or Session(request)
+            session.obey_timeout(request)
             value = None if request["f"] == "open" else operate(session, request)
             node = session.monitor()
             # After an error, or an answer from another monitor, the client begins again at its own.
