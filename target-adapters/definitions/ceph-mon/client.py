@@ -16,7 +16,6 @@ import sys
 import tempfile
 import threading
 import zlib
-from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -73,8 +72,13 @@ class Session:
         return str(found[-1].decode()) if found else self.first
 
     def close(self) -> None:
-        self.cluster.shutdown()
-        self.log.close()
+        """Ends the session in the background, since that can take a while."""
+
+        def shut_down() -> None:
+            self.cluster.shutdown()
+            self.log.close()
+
+        threading.Thread(target=shut_down, daemon=True).start()
 
 
 def ask_daemon(node: str, prefix: str) -> bytes:
@@ -113,75 +117,70 @@ def checksum(session: Session, node: str) -> Message:
     return {"version": version, "sum": zlib.crc32(keys)}
 
 
-def administer(request: Message) -> Any:
-    if request["f"] == "status":
-        return status(request["node"])
-    with closing(Session(request)) as session:
-        session.obey_timeout(request)
-        if request["f"] == "checksum":
-            return checksum(session, request["node"])
-        if request["f"] == "remove":
-            session.command("mon remove", name=request["value"])
-        else:
-            session.command("mon add", **request["value"])
-        return None
-
-
-def operate(session: Session, request: Message) -> Any:
-    key, value = f"test/{request['key']}/", json.dumps(request["value"])
-    match request["object"], request["f"]:
+def perform(session: Session, request: Message) -> Any:
+    key, value = f"test/{request.get('key')}/", request.get("value")
+    text = json.dumps(value)
+    match request.get("object"), request["f"]:
         case "set", "add":
-            session.command("config-key set", key=f"{key}{hashlib.sha256(value.encode()).hexdigest()[:16]}", val=value)
+            session.command("config-key set", key=key + hashlib.sha256(text.encode()).hexdigest()[:16], val=text)
         case "set", "read":
             return [json.loads(element) for element in json.loads(session.command("config-key dump", key=key)).values()]
         case "register", "write":
-            session.command("config-key set", key=key, val=value)
+            session.command("config-key set", key=key, val=text)
         case "register", "read":
             try:
                 return json.loads(session.command("config-key get", key=key))
             except OSError as error:
                 if error.errno != errno.ENOENT:
                     raise
+        case None, "checksum":
+            return checksum(session, request["node"])
+        case None, "remove":
+            session.command("mon remove", name=request["value"])
+        case None, "add":
+            session.command("mon add", **request["value"])
     return None
 
 
-class Clients:
-    """Keeps each client's session between its operations. During one it is lent out, since librados must not be shut down then."""
+class Sessions:
+    """Keeps sessions between requests, as a new one is costly. During a request it is lent out, since librados must not be shut down then."""
 
     def __init__(self) -> None:
         self.lock = threading.Lock()
         self.idle: dict[str, Session] = {}
         self.closed: set[str] = set()
 
-    def perform(self, request: Message) -> Message:
-        client = request["client"]
+    def answer(self, request: Message) -> Message:
+        # Checksums and changes have no client, and use one session for each node.
+        owner: str = request.get("client") or request["node"]
         with self.lock:
-            session = self.idle.pop(client, None)
+            session = self.idle.pop(owner, None)
             if request["f"] == "close":
-                self.closed.add(client)
+                self.closed.add(owner)
             elif request["f"] == "open":
-                self.closed.discard(client)
+                self.closed.discard(owner)
         try:
             if request["f"] == "close":
                 return {}
+            if session and session.monitor() != request["node"]:
+                session.close()
+                session = None
             session = session or Session(request)
             session.obey_timeout(request)
-            value = None if request["f"] == "open" else operate(session, request)
-            node = session.monitor()
-            # After an error, or an answer from another monitor, the client begins again at its own.
+            answer = {"value": perform(session, request), "node": session.monitor()}
             with self.lock:
-                if node == request["node"] and client not in self.closed:
-                    self.idle[client], session = session, None
-            return {"value": value, "node": node}
+                if owner not in self.closed and owner not in self.idle:
+                    self.idle[owner], session = session, None
+            return answer
         finally:
             if session:
-                threading.Thread(target=session.close, daemon=True).start()
+                session.close()
 
 
-def serve(clients: Clients, request: Message, output: threading.Lock) -> None:
+def serve(sessions: Sessions, request: Message, output: threading.Lock) -> None:
     answer: Message = {"id": request["id"], "type": "ok"}
     try:
-        answer.update(clients.perform(request) if "client" in request else {"value": administer(request)})
+        answer.update({"value": status(request["node"])} if request["f"] == "status" else sessions.answer(request))
     except (NotSent, OSError, ValueError, rados.Error) as error:
         is_failure = isinstance(error, NotSent) or request["f"] == "read"
         answer.update(type="fail" if is_failure else "info", error=str(error))
@@ -190,9 +189,9 @@ def serve(clients: Clients, request: Message, output: threading.Lock) -> None:
 
 
 def main() -> None:
-    clients, output = Clients(), threading.Lock()
+    sessions, output = Sessions(), threading.Lock()
     for line in sys.stdin:
-        threading.Thread(target=serve, args=(clients, json.loads(line), output), daemon=True).start()
+        threading.Thread(target=serve, args=(sessions, json.loads(line), output), daemon=True).start()
 
 
 if __name__ == "__main__":
