@@ -136,7 +136,9 @@ impl<'a> BruteForce<'a> {
 
     /// The number of a state; new ones count as steps.
     fn intern(&self, state: Value, steps: &mut usize) -> u32 {
-        let States { values, ids, next, .. } = &mut *self.states.borrow_mut();
+        let States {
+            values, ids, next, ..
+        } = &mut *self.states.borrow_mut();
         if let Some(&id) = ids.get(&state) {
             return id;
         }

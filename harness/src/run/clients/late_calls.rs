@@ -33,6 +33,17 @@ pub(super) fn unanswered(op: &Op) -> Completion {
 /// A call under way. It gives its client back.
 pub(super) type Call = BoxFuture<'static, (Box<dyn Client>, Completion)>;
 
+/// An operation that the load no longer waits for.
+pub(super) struct GivenUp {
+    pub(super) process: u64,
+    pub(super) op: Op,
+    /// The node that its client was made for, and its name if the history is to have that.
+    pub(super) home: usize,
+    pub(super) node: Option<String>,
+    /// On the run's clock.
+    pub(super) began: u64,
+}
+
 /// The late calls of a load.
 pub(super) struct LateCalls {
     calls: Mutex<JoinSet<io::Result<()>>>,
@@ -47,23 +58,16 @@ impl LateCalls {
         }
     }
 
-    /// Lets the call of this process go on by itself. The handle tells when it has ended.
-    pub(super) fn add(
-        &self,
-        clients: Arc<Clients>,
-        (process, op, node): (u64, Op, Option<String>),
-        call: Call,
-    ) -> AbortHandle {
+    /// Lets a call go on by itself. The handle tells when it has ended.
+    pub(super) fn add(&self, clients: Arc<Clients>, given_up: GivenUp, call: Call) -> AbortHandle {
         let mut has_ended = self.has_ended.subscribe();
         lock(&self.calls).spawn(async move {
             let completion = tokio::select! {
                 biased;
                 (_, completion) = call => completion,
-                _ = has_ended.wait_for(|&it| it) => unanswered(&op),
+                _ = has_ended.wait_for(|&it| it) => unanswered(&given_up.op),
             };
-            clients
-                .operations
-                .complete_late(process, op, node.as_deref(), completion)
+            clients.operations.complete_late(given_up, completion)
         })
     }
 

@@ -16,7 +16,7 @@ use rand::RngExt as _;
 use tokio::time::Instant;
 
 use super::failing_keys::FailingKeys;
-use super::late_calls;
+use super::late_calls::{self, GivenUp};
 use super::reactions::{Allowed, Asker, Reactions};
 use super::restarts::{self, Restarts};
 use super::resumed_load::ResumedLoad;
@@ -217,30 +217,41 @@ impl Operations {
     }
 
     /// Lets the load go on without the answer to an operation, as after an unknown outcome. Only the history waits for it.
-    pub(super) fn give_up(&self, process: u64, turn: Turn, op: &Op, after: Duration) {
-        let unknown = late_calls::unanswered(op);
-        self.note_service(process, turn, op, &unknown, after);
+    pub(super) fn give_up(
+        &self,
+        process: u64,
+        turn: Turn,
+        op: Op,
+        node: Option<&str>,
+        after: Duration,
+    ) -> GivenUp {
+        let (unknown, now) = (late_calls::unanswered(&op), self.recorder.now());
+        self.note_service(process, turn, &op, &unknown, after);
         if let Some(key) = &op.key {
             lock(&self.failing_keys).note(key, false);
         }
         let event = OpEvent {
-            time: self.recorder.now(),
+            time: now,
             ..ending(process, op.clone(), None, unknown).0
         };
         lock(&self.inner).generator.update(&event);
+        GivenUp {
+            process,
+            op,
+            home: turn.node,
+            node: node.map(str::to_owned),
+            began: now.saturating_sub(u64::try_from(after.as_nanos()).unwrap_or(u64::MAX)),
+        }
     }
 
     /// Records that an operation which was [given up](Self::give_up) ended now.
-    pub(super) fn complete_late(
-        &self,
-        process: u64,
-        op: Op,
-        node: Option<&str>,
-        completion: Completion,
-    ) -> io::Result<()> {
+    pub(super) fn complete_late(&self, it: GivenUp, completion: Completion) -> io::Result<()> {
+        if completion.outcome == Outcome::Ok {
+            lock(&self.service).note_late_success(&it.op, it.home, it.began);
+        }
         let record =
             |inner: &mut Inner, recorder: &Recorder, event| Ok(inner.tap(recorder.operation(event)?));
-        self.record_end(ending(process, op, node, completion), record)
+        self.record_end(ending(it.process, it.op, it.node.as_deref(), completion), record)
     }
 
     fn record_end(

@@ -163,9 +163,8 @@ impl Worker {
                 Some(late_calls) => match tokio::time::timeout(timeout, &mut call).await {
                     Ok(ended) => ended,
                     Err(_) => {
-                        operations.give_up(process.number, turn, &op, timeout);
-                        let who = (process.number, op, node.map(str::to_owned));
-                        let late = late_calls.add(Arc::clone(&clients), who, call);
+                        let given_up = operations.give_up(process.number, turn, op, node, began.elapsed());
+                        let late = late_calls.add(Arc::clone(&clients), given_up, call);
                         patient_call = process.is_patient.then_some(late).or(patient_call);
                         continue;
                     }

@@ -236,6 +236,22 @@ impl ServiceRecord {
         }
     }
 
+    /// An operation that had been noted as a timeout has succeeded. That meets no demand, but its node did serve when it `began`.
+    pub(crate) fn note_late_success(&mut self, op: &Op, home: usize, began: u64) {
+        let Some(function) = Function::of(op) else { return };
+        let of_nodes = self
+            .streaks
+            .iter_mut()
+            .filter(|(demand, _)| demand.function == function && demand.node.is_none_or(|it| it == home));
+        let of_key = op
+            .key
+            .as_ref()
+            .and_then(|key| self.keys.get_mut(&(function, key.clone())));
+        for streak in of_nodes.map(|it| it.1).chain(of_key) {
+            streak.met = streak.met.max(Some(began));
+        }
+    }
+
     fn response(&self, it: &Ended<'_>, function: Function) -> Response {
         let is_elsewhere = (it.completion.node.as_ref()).is_some_and(|node| *node != self.nodes[it.home]);
         match it.completion.outcome {

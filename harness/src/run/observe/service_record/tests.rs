@@ -228,3 +228,16 @@ fn the_refusal_of_writes_comes_before_that_of_reads_however_rare_it_is() {
         [Some("perhaps".into()), Some("no".into()), None]
     );
 }
+
+#[test]
+fn a_failure_does_not_deny_a_success_that_came_late() {
+    let (mut cluster, write) = (Cluster::new(false), op("write", "1"));
+    cluster.ask(&write, 30, "sss");
+    cluster.fault(&[]);
+    cluster.ask(&write, 3, "hhh");
+    let began = cluster.now - TIMEOUT;
+    cluster.record.note_late_success(&write, 2, began);
+    cluster.record.end_load(false);
+    cluster.ask(&write, 3, "hhh");
+    assert_eq!(cluster.record.open_failures()[0].since, Some(began));
+}
