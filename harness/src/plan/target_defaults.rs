@@ -6,7 +6,7 @@ use partita_targets::{RunDefaults, Target};
 use partita_workloads::Workload;
 
 use super::nemesis::DRAWN_INTERVAL_MS;
-use super::{Load, RunRequest};
+use super::{Load, Plan, RunRequest};
 
 const TIME_LIMIT_MS: u64 = 30_000;
 const CONCURRENCY: u32 = 10;
@@ -22,6 +22,18 @@ pub(super) fn for_workload(target: &dyn Target, workload: &dyn Workload) -> RunD
         defaults.operation_timeout = defaults.operation_timeout.max(Some(STATEMENT_TIMEOUT));
     }
     defaults
+}
+
+impl Plan {
+    /// The timeout of an operation after the load. A short one serves to provoke races, and is no promise that recovery must keep.
+    pub(crate) fn final_timeout(&self) -> Duration {
+        let own = Duration::from_millis(self.operation_timeout_ms);
+        let usual = for_workload(self.target, self.workload).operation_timeout;
+        match self.awaits_late_answers() {
+            true => own.max(usual.unwrap_or(Duration::from_millis(OPERATION_TIMEOUT_MS))),
+            false => own,
+        }
+    }
 }
 
 /// The level that the target promises for this type of object, if it names one.

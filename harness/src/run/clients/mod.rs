@@ -19,6 +19,7 @@ mod worker;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use futures_util::future::join_all;
@@ -43,6 +44,8 @@ pub(crate) struct ClientFactory {
     /// The prefix of the names of clients and keys in the cluster. The history has them without it.
     pub(super) prefix: String,
     pub(super) options: ClientOptions,
+    /// The timeout after the load.
+    pub(super) final_timeout: Duration,
     pub(super) padding: Option<Padding>,
     /// Whether a client keeps to one node.
     pub(super) binds_clients: bool,
@@ -62,16 +65,24 @@ impl ClientFactory {
         self.has_patient_workers && (worker as usize) < self.homes.len()
     }
 
-    pub(super) fn create(&self, home: usize, process: u64) -> anyhow::Result<Box<dyn Client>> {
-        self.for_worker(home, process, false)
+    /// The timeout of a worker's client during the load.
+    fn load_timeout(&self, is_patient: bool) -> Duration {
+        match is_patient {
+            true => late_calls::patience(self.options.timeout),
+            false => self.options.timeout,
+        }
     }
 
-    /// A client that `is_patient` has the time for a late answer as its timeout.
-    fn for_worker(&self, home: usize, process: u64, is_patient: bool) -> anyhow::Result<Box<dyn Client>> {
-        let mut options = self.options;
-        if is_patient {
-            options.timeout = late_calls::patience(options.timeout);
-        }
+    pub(super) fn create(
+        &self,
+        home: usize,
+        process: u64,
+        timeout: Duration,
+    ) -> anyhow::Result<Box<dyn Client>> {
+        let options = ClientOptions {
+            timeout,
+            ..self.options
+        };
         let client = self.unpadded(home, &format!("client-{process}"), options)?;
         Ok(match self.padding {
             Some(padding) => padding.around(client),
@@ -96,7 +107,10 @@ impl ClientFactory {
         let mut clients = ByProcess::new();
         for number in 0..concurrency {
             let (process, home) = (u64::from(number), number as usize % self.homes.len());
-            clients.insert(process, self.for_worker(home, process, self.is_patient(number))?);
+            clients.insert(
+                process,
+                self.create(home, process, self.load_timeout(self.is_patient(number)))?,
+            );
         }
         join_all(clients.values_mut().map(|client| client.ready())).await;
         Ok(clients)

@@ -47,10 +47,14 @@ impl Worker {
     fn new_process(&mut self, home: usize, is_patient: bool) -> anyhow::Result<Process> {
         let (factory, number) = (&self.clients.factory, self.next);
         self.next += u64::from(self.count);
+        let timeout = match self.late_calls {
+            Some(_) => factory.load_timeout(is_patient),
+            None => factory.final_timeout,
+        };
         let ready = lock(&self.clients.ready).remove(&number);
         Ok(Process {
             number,
-            client: ready.map_or_else(|| factory.for_worker(home, number, is_patient), Ok)?,
+            client: ready.map_or_else(|| factory.create(home, number, timeout), Ok)?,
             is_patient,
             served_by: None,
         })

@@ -366,6 +366,7 @@ impl LiveCluster {
                 isolation: plan.isolation,
                 timeout: Duration::from_millis(plan.operation_timeout_ms),
             },
+            final_timeout: plan.final_timeout(),
             padding: plan.padding(),
             binds_clients: plan.binds_clients(),
             has_patient_workers: plan.awaits_late_answers() && !plan.faults.is_empty(),

@@ -228,7 +228,7 @@ async fn resume_load(
     }
     let _lap = run.times.lap("resumed load");
     operations.resume(overwrites, Pace::new(run.plan.seed, FINAL_RATE));
-    let (began, timeout) = (Instant::now(), live.clients.factory.options.timeout);
+    let (began, timeout) = (Instant::now(), live.clients.factory.final_timeout);
     // A cluster that is not ready has had its time.
     let limit = if is_ready {
         run.target.facts().recovery_limit
@@ -381,7 +381,7 @@ async fn final_reads(
     let had_recovered = recovery.failures.is_empty();
     let is_certain = || !had_recovered || is_invalid(run, live, online);
     let succeeded = || operations.failed_reads(|unread| unread.succeeded);
-    let period = GRACE.max(live.clients.factory.options.timeout);
+    let period = GRACE.max(live.clients.factory.final_timeout);
     let is_stalled = async || {
         let before = succeeded();
         tokio::time::sleep(period).await;

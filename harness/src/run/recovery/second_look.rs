@@ -75,7 +75,7 @@ pub(super) async fn read_again(
     run.progress.phase("settling");
     let _lap = run.times.lap("settling");
     let mut results: BTreeMap<OpId, Value> = reads.iter().map(|(id, it)| (*id, it.output.clone())).collect();
-    let (began, mut client) = (Instant::now(), factory.create(0, process)?);
+    let (began, mut client) = (Instant::now(), factory.create(0, process, factory.final_timeout)?);
     let mut process = process;
     while began.elapsed() < wait {
         if run.progress.is_interrupted() {
@@ -100,7 +100,11 @@ pub(super) async fn read_again(
                 results.insert(*id, completion.value);
             } else {
                 process += 1;
-                client = factory.create(process as usize % factory.homes.len(), process)?;
+                client = factory.create(
+                    process as usize % factory.homes.len(),
+                    process,
+                    factory.final_timeout,
+                )?;
             }
         }
         let later = || trial.changed(|id, _| Some((Outcome::Ok, results.get(&id)?.clone())));

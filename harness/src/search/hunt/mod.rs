@@ -408,7 +408,7 @@ impl Hunt {
                 (clients, if is_varied("rate") { rate } else { f64::INFINITY })
             }),
             hunt_ms: may_shorten
-                .then(|| ((self.session.work_before.seconds + budget.as_secs_f64()) * 1e3) as u64),
+                .then_some(((self.session.work_before.seconds + budget.as_secs_f64()) * 1e3) as u64),
             ..corpus.into()
         };
         let rota = &mut self.dir.corpus.effort.rota;
