@@ -80,8 +80,8 @@ fn the_step_is_taken_after_a_lost_majority_and_shown() {
         told.contains(note) && !told.contains("Make faults last longer"),
         "{told}"
     );
-    let report = command(&folder, "report runs/latest --format markdown");
-    assert!(words(&report).contains("took the operator"), "{}", words(&report));
+    let report = std::fs::read_to_string(folder.path().join("runs/latest/report.html")).unwrap();
+    assert!(report.contains("Partita took the operator"));
 }
 
 #[test]

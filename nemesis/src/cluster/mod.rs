@@ -112,7 +112,6 @@ pub struct Cluster {
     commands: InForce,
     pub(crate) corrupted: CorruptedNodes,
     cut_short: cut_short::CutShort,
-    pub(crate) absences: crate::fault::Absences,
     pub(crate) procedure_turn: tokio::sync::RwLock<()>,
     /// For each node; see [`Cluster::take_disks`].
     disk_turns: Vec<tokio::sync::Mutex<()>>,
@@ -223,7 +222,6 @@ impl Cluster {
             commands: InForce::default(),
             corrupted: CorruptedNodes::default(),
             cut_short: Default::default(),
-            absences: Default::default(),
             may_finish: Mutex::default(),
             trace: Default::default(),
             procedure_turn: Default::default(),

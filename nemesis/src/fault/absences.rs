@@ -12,15 +12,14 @@ use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::{Context, Exclusion, Fault};
-use crate::cluster::Cluster;
 
 /// How long a fault waits for nodes to rejoin.
 const PATIENCE: Duration = Duration::from_secs(20);
 const POLL: Duration = Duration::from_millis(50);
 
-/// The absences in a cluster. It is `None` in the runs that have no use for them.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Absences(Arc<Mutex<Option<Record>>>);
+/// The absences in a cluster. Clones share them.
+#[derive(Clone, Debug)]
+pub struct Absences(Arc<Mutex<Record>>);
 
 #[derive(Debug, Default)]
 struct Record {
@@ -37,24 +36,13 @@ struct Record {
 }
 
 /// Keeps nodes absent until it is dropped.
-pub(super) struct Away(Absences, Vec<usize>);
+pub(super) struct Away(Option<Absences>, Vec<usize>);
 
 /// Holds back the faults that take nodes away, until it is dropped.
 pub(crate) struct Repair {
     absences: Absences,
-    /// How many came before it.
+    /// Its number in the run.
     pub(crate) number: u64,
-}
-
-impl Cluster {
-    /// From now on, faults keep within these exclusions, and note when they take a majority away.
-    #[doc(hidden)]
-    pub fn follow_absences(&self, exclusions: Vec<Exclusion>) {
-        *self.absences.0.lock() = Some(Record {
-            exclusions,
-            ..Record::default()
-        });
-    }
 }
 
 /// Whether the victims of this fault can't serve for a while.
@@ -73,21 +61,25 @@ impl Record {
 }
 
 impl Absences {
-    fn with<T>(&self, change: impl FnOnce(&mut Record) -> T) -> Option<T> {
-        self.0.lock().as_mut().map(change)
+    /// No node is absent yet. Faults will keep within these exclusions.
+    pub fn new(exclusions: Vec<Exclusion>) -> Absences {
+        Absences(Arc::new(Mutex::new(Record {
+            exclusions,
+            ..Record::default()
+        })))
     }
 
     /// Begins a repair, if a majority was lost and no fault keeps a node away any more.
     pub(crate) fn begin_repair(&self) -> Option<Repair> {
-        let number = self.with(|it| {
-            let is_due = it.is_majority_lost && it.held.is_empty() && !it.is_repairing;
-            it.is_repairing |= is_due;
-            it.repairs += u64::from(is_due);
-            is_due.then(|| it.repairs - 1)
-        })??;
+        let mut record = self.0.lock();
+        if !record.is_majority_lost || !record.held.is_empty() || record.is_repairing {
+            return None;
+        }
+        record.is_repairing = true;
+        record.repairs += 1;
         Some(Repair {
             absences: self.clone(),
-            number,
+            number: record.repairs,
         })
     }
 }
@@ -95,33 +87,42 @@ impl Absences {
 impl Repair {
     /// The cluster needs no operator any more.
     pub(crate) fn succeed(self) {
-        self.absences.with(|it| it.is_majority_lost = false);
+        self.absences.0.lock().is_majority_lost = false;
     }
 }
 
 impl Drop for Repair {
     fn drop(&mut self) {
-        self.absences.with(|it| it.is_repairing = false);
+        self.absences.0.lock().is_repairing = false;
     }
 }
 
 impl Drop for Away {
     fn drop(&mut self) {
-        self.0.with(|record| {
-            for &node in &self.1 {
-                if let Some(at) = record.held.iter().position(|&it| it == node) {
-                    record.held.swap_remove(at);
-                }
-                record.healed.insert(node, Instant::now());
+        let Some(absences) = &self.0 else { return };
+        let mut record = absences.0.lock();
+        for &node in &self.1 {
+            if let Some(at) = record.held.iter().position(|&it| it == node) {
+                record.held.swap_remove(at);
             }
-        });
+            record.healed.insert(node, Instant::now());
+        }
     }
 }
 
 impl Context {
+    pub(crate) fn absences(&self) -> Option<&Absences> {
+        self.operator.as_ref()?.absences()
+    }
+
+    /// `None` in the runs that keep no record.
+    fn with_record<T>(&self, change: impl FnOnce(&mut Record) -> T) -> Option<T> {
+        Some(change(&mut self.absences()?.0.lock()))
+    }
+
     /// Says why this shape of a fault is excluded, if it is.
     pub(super) fn check_shape(&self, fault: &dyn Fault, shape: &str) -> Result<(), String> {
-        let why = self.cluster.absences.with(|record| {
+        let why = self.with_record(|record| {
             let exclusion = record.exclusions.iter().find(|it| it.rules_out(fault, shape))?;
             Some(format!("`without_faults` has `{}`", exclusion.entry))
         });
@@ -136,7 +137,7 @@ impl Context {
         leaders: &[usize],
     ) -> Result<Away, String> {
         let (cluster, is_absence) = (&self.cluster, takes_nodes_away(fault));
-        let taken = cluster.absences.with(|record| {
+        let taken = self.with_record(|record| {
             let mut absent = BTreeSet::new();
             if is_absence {
                 if record.is_repairing {
@@ -157,7 +158,7 @@ impl Context {
             Ok(held)
         });
         Ok(Away(
-            cluster.absences.clone(),
+            self.absences().cloned(),
             taken.transpose()?.unwrap_or_default(),
         ))
     }
@@ -172,7 +173,7 @@ impl Context {
 
     /// Waits while the operator is at work, if this fault would get in the way.
     pub(crate) async fn until_repaired(&self, fault: &dyn Fault) {
-        while self.cluster.absences.with(|it| it.is_repairing) == Some(true) && takes_nodes_away(fault) {
+        while self.with_record(|it| it.is_repairing) == Some(true) && takes_nodes_away(fault) {
             sleep(POLL).await;
         }
     }
@@ -184,7 +185,7 @@ impl Context {
             is_limited && takes_nodes_away(fault) && !record.rejoining(self).is_empty()
         };
         let deadline = Instant::now() + PATIENCE;
-        while self.cluster.absences.with(must_wait) == Some(true) && Instant::now() < deadline {
+        while self.with_record(must_wait) == Some(true) && Instant::now() < deadline {
             sleep(POLL).await;
         }
     }

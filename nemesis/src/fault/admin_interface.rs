@@ -8,6 +8,7 @@ use partita_target::{
 };
 use tokio::time::Instant;
 
+use super::Absences;
 use crate::CommandSpec;
 
 /// The operator of a cluster, who can change it, and restart its nodes. Nodes are given by their index in the cluster. Every
@@ -51,6 +52,11 @@ pub trait ClusterOperator: Send + Sync {
 
     /// The operator who restores backups, if the target has such a procedure.
     fn rewinder(&self) -> Option<&dyn Rewinder> {
+        None
+    }
+
+    /// The record of absent nodes, if faults must keep within exclusions, or there is a step after a lost majority.
+    fn absences(&self) -> Option<&Absences> {
         None
     }
 

@@ -91,7 +91,7 @@ use partita_generator::faults::PlannedFault;
 use partita_generator::settings::Settings;
 pub use partita_target::{BoxFuture, Capability, Change, Changed, Maintenance, Status};
 
-pub(crate) use self::absences::Absences;
+pub use self::absences::Absences;
 pub(crate) use self::admin_interface::acknowledged_leader;
 pub use self::admin_interface::{ClusterOperator, NO_REPLICA, Rewinder};
 pub use self::exclusion::Exclusion;

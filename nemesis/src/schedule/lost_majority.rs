@@ -7,7 +7,7 @@ use partita_history::{AFTER_LOST_MAJORITY, FaultEffect, FaultOutcome, FaultPhase
 use tokio::time::{Instant, sleep};
 
 use super::Nemesis;
-use crate::fault::acknowledged_leader;
+use crate::fault::{Absences, acknowledged_leader};
 
 /// How long the nodes get to agree on a leader by themselves.
 const PATIENCE: Duration = Duration::from_secs(3);
@@ -30,7 +30,12 @@ impl Nemesis {
         };
         // A node that is down may be the only one with the latest writes.
         let all_run = (0..cluster.len()).all(|node| !cluster.status(node).has_ended());
-        let Some(repair) = all_run.then(|| cluster.absences.begin_repair()).flatten() else {
+        let Some(repair) = self
+            .context
+            .absences()
+            .filter(|_| all_run)
+            .and_then(Absences::begin_repair)
+        else {
             return;
         };
         let (began, deadline) = ((self.clock)(), Instant::now() + PATIENCE);

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, bail};
-use partita_nemesis::fault::{ClusterOperator, Rewinder};
+use partita_nemesis::fault::{Absences, ClusterOperator, Rewinder};
 use partita_nemesis::{Cluster, CommandSpec};
 use partita_target::MemberFacts;
 use partita_targets::{
@@ -200,6 +200,7 @@ pub(crate) struct Operator {
     /// It is replaced when a node moves.
     administrator: Mutex<Option<Arc<dyn Administrator>>>,
     may_truncate_logs: bool,
+    absences: Option<Absences>,
     pub(super) cluster: Arc<Cluster>,
     pub(super) launcher: Arc<Launcher>,
     /// The nodes that may have been removed since their last start with an empty disk.
@@ -214,7 +215,10 @@ impl Operator {
         cluster: &Arc<Cluster>,
         launcher: Arc<Launcher>,
     ) -> anyhow::Result<Operator> {
+        let (exclusions, stages) = (plan.exclusions(), launcher.target.facts().stages);
+        let has_step = stages.is_some_and(|it| it.after_lost_majority(&launcher.nodes, None).is_some());
         Ok(Operator {
+            absences: (has_step || !exclusions.is_empty()).then(|| Absences::new(exclusions)),
             administrator: Mutex::new(launcher.administrator()?),
             // Somebody's cluster gets only what was asked for. In virtual time it may take thousands of requests, each of them costly.
             may_truncate_logs: (plan.target.facts().administers.contains(&Capability::Snapshots)
@@ -338,6 +342,10 @@ impl ClusterOperator for Operator {
 
     fn rewinder(&self) -> Option<&dyn Rewinder> {
         Some(self)
+    }
+
+    fn absences(&self) -> Option<&Absences> {
+        self.absences.as_ref()
     }
 
     fn after_lost_majority(&self) -> Option<BoxFuture<'_, Result<(), String>>> {

@@ -405,15 +405,6 @@ impl LiveCluster {
             observer: Arc::<StatusPoller>::clone(&status),
             operator: Some(Arc::new(Operator::new(plan, cluster, Arc::clone(&launcher))?)),
         };
-        let exclusions = plan.exclusions();
-        if !exclusions.is_empty()
-            || faults
-                .operator
-                .iter()
-                .any(|it| it.after_lost_majority().is_some())
-        {
-            cluster.follow_absences(exclusions);
-        }
         if needs.first_data && !launcher.keeps_first_data {
             fresh_start::keep_after_setup(run, &launcher, &faults).await?;
         } else if needs.first_data && large_values.is_some() {

@@ -6,8 +6,7 @@ use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
 use futures_util::future::{LocalBoxFuture, OptionFuture};
-use partita_history::{FaultOutcome, FaultPhase};
-use partita_nemesis::{Cluster, schedule};
+use partita_nemesis::Cluster;
 use partita_stored_run::evidence::Load;
 use partita_stored_run::{EndReason, RunFile};
 use tokio::sync::watch;
@@ -17,6 +16,7 @@ use super::pacing::FaultDriver;
 use super::{Applied, RunLoad};
 use crate::plan::{OnViolation, Plan};
 use crate::run::clients::{maintenance, probes};
+use crate::run::cluster::nemesis::nemesis;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::{LiveCluster, Needs};
 use crate::run::lock;
@@ -24,7 +24,6 @@ use crate::run::recovery::replica_catch_up;
 use crate::run::watchers::Watchers;
 use crate::run::watchers::online_checker::Alarm;
 use crate::run::watchers::protocol_invariants::InvariantChecker;
-use crate::triage::trigger::STOP;
 
 pub(super) struct Clients;
 
@@ -230,39 +229,6 @@ async fn all_exited(cluster: &Cluster) {
     let is_down = |node| cluster.status(node).has_ended();
     while cluster.unexpected_exits().len() < cluster.len() || !(0..cluster.len()).all(is_down) {
         tokio::time::sleep(Duration::from_millis(250)).await;
-    }
-}
-
-/// The nemesis of the cluster, which records and shows each fault.
-pub(crate) fn nemesis(run: &RunContext<'_>, live: &LiveCluster) -> schedule::Nemesis {
-    let (progress, recorder) = (run.progress.clone(), Arc::clone(&live.recorder));
-    let clock = Arc::clone(&live.recorder);
-    let clients = Arc::clone(&live.clients);
-    let cluster = Arc::clone(&live.faults.cluster);
-    let restarts_all = run.plan.is_control
-        && run
-            .plan
-            .faults
-            .iter()
-            .any(|it| it.fault == STOP && it.shape == "all");
-    schedule::Nemesis {
-        context: live.faults.clone(),
-        sink: Arc::new(move |fault, value| {
-            if restarts_all {
-                clients.is_resting.send_replace(
-                    value.phase != FaultPhase::Healed && value.outcome != Some(FaultOutcome::Skipped),
-                );
-            }
-            progress.fault(recorder.now(), fault, &value);
-            lock(&clients.operations.service).note_fault(&value, recorder.now());
-            lock(&clients.operations.reactions).note_fault(&value, recorder.now());
-            // They have restarted, or are about to catch up.
-            for node in value.nodes.iter().filter(|_| value.phase == FaultPhase::Healed) {
-                clients.operations.read_cold_keys_at(node);
-            }
-            recorder.fault(fault, value, Some(&cluster));
-        }),
-        clock: Arc::new(move || clock.now()),
     }
 }
 

@@ -13,7 +13,6 @@ mod test_cases;
 use futures_util::future::LocalBoxFuture;
 use partita_stored_run::evidence::{self, Recovery};
 
-pub(super) use self::clients::nemesis;
 use super::cluster::replica_progress::Progress;
 use super::cluster::setup::RunContext;
 use super::cluster::startup::{LiveCluster, Needs};

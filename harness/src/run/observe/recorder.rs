@@ -233,8 +233,10 @@ impl Counts {
                 EventType::Fail => self.fail += 1,
                 EventType::Info => self.info += 1,
             },
-            Event::Fault(FaultEvent { value, .. })
-                if value.phase == FaultPhase::Injected && value.outcome == Some(FaultOutcome::Took) =>
+            Event::Fault(FaultEvent { f, value, .. })
+                if f != partita_history::AFTER_LOST_MAJORITY
+                    && value.phase == FaultPhase::Injected
+                    && value.outcome == Some(FaultOutcome::Took) =>
             {
                 self.faults_took += 1;
             }

@@ -10,6 +10,7 @@ use partita_stored_run::evidence::recovery_failure::{RecoveryCause, RecoveryFail
 use tokio::time::{Instant, sleep};
 
 use super::{GRACE, TICK, keep_restarting, patience};
+use crate::run::cluster::nemesis::nemesis;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;
 use crate::run::lock;
@@ -30,7 +31,7 @@ pub(super) async fn heal(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Re
     let (began, cluster) = (Instant::now(), &live.faults.cluster);
     cluster.final_heal()?;
     live.launcher.restarter.hurry();
-    crate::run::load::nemesis(run, live).repair_lost_majority().await;
+    nemesis(run, live).repair_lost_majority().await;
     let overdue = async {
         while !patience::is_overdue(run, began.elapsed()) {
             sleep(ASK_EVERY).await;

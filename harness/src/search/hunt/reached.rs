@@ -263,7 +263,10 @@ impl Reached {
             (
                 Some(self.full_restarts),
                 ["restart of all nodes", "restarts of all nodes"],
-                cure("kill"),
+                match plan.rules_out("kill", "all") {
+                    true => "`without_faults` rules that out".into(),
+                    false => cure("kill"),
+                },
             ),
         ];
         let of_events = of_events.into_iter().filter(move |_| facts.has_leader);
