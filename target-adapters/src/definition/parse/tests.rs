@@ -52,6 +52,7 @@ fn the_definitions_that_come_with_partita_can_be_read() {
         names,
         [
             "cassandra",
+            "ceph-mon",
             "consul",
             "etcd-gateway",
             "kafka",
