@@ -4,6 +4,7 @@
 //! tracees continue.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
@@ -25,6 +26,32 @@ const STANDSTILL: Duration = Duration::from_millis(20);
 const SPIN: Duration = Duration::from_millis(2);
 const POLL_INTERVAL: Duration = Duration::from_micros(100);
 const REAP_EVERY: Duration = Duration::from_millis(2);
+/// How long a signal's handler may run at a time.
+const HANDLER_TIME: Duration = Duration::from_micros(200);
+
+/// Whether a running thread seems to handle a signal that has interrupted it in this code. Go preempts its threads by signals.
+fn returns_into(thread: Tracee, code: &Range<u64>) -> bool {
+    const PAGE: u64 = 4096;
+    const PAGES: u64 = 4;
+    /// In the frame of a signal, the instruction pointer is followed by the flags and by this segment (`struct sigcontext`).
+    const CODE_SEGMENT: u64 = 0x33;
+    // The stop makes a call that was waiting fail. Such a thread would not get on.
+    let is_waiting = |it: &ptrace::Registers| it.orig_rax.cast_signed() >= 0 && it.rax.cast_signed() < 0;
+    let Some(registers) = thread.registers().ok().filter(|it| !is_waiting(it)) else {
+        return false;
+    };
+    // The stack may end at any page.
+    let pages = (0..PAGES).map_while(|page| {
+        thread
+            .read((registers.rsp / PAGE + page) * PAGE, PAGE as usize)
+            .ok()
+    });
+    let stack = Vec::from_iter(pages.flatten().skip((registers.rsp % PAGE / 8 * 8) as usize));
+    let words = Vec::from_iter(stack.as_chunks().0.iter().map(|&it| u64::from_le_bytes(it)));
+    words
+        .windows(3)
+        .any(|it| code.contains(&it[0]) && it[2] & 0xffff == CODE_SEGMENT)
+}
 
 /// Whether another thread of ours holds it at a breakpoint, where it stays until the clocks are changed.
 fn is_stalled(thread: i32) -> bool {
@@ -116,7 +143,7 @@ impl StoppedThreads {
         }
     }
 
-    /// Waits until a thread has stopped, and steps it out of the vDSO. False if it has exited.
+    /// Waits until a thread has stopped, and takes it out of the vDSO, and out of a signal's handler that returns there. False if it has exited.
     fn settle_outside(&mut self, pid: i32, thread: Tracee, until: Instant) -> Result<bool, ClockError> {
         while self.settle(thread, until)? {
             // During exec a process briefly has no vDSO.
@@ -126,7 +153,16 @@ impl StoppedThreads {
             // Step by step: one that reads the clock all the time would be back before it could be interrupted.
             loop {
                 if !unless_ended(thread.registers().map(|it| vdso.contains(&it.rip)), false)? {
-                    return Ok(true);
+                    if !returns_into(thread, &vdso) {
+                        return Ok(true);
+                    }
+                    if Instant::now() > until {
+                        return Err(ClockError::Busy(TIMEOUT));
+                    }
+                    self.resume(thread, Resume::Freely, 0)?;
+                    std::thread::sleep(HANDLER_TIME);
+                    let _ = thread.interrupt();
+                    break;
                 }
                 unless_ended(thread.resume(Resume::OneStep, 0), ())?;
                 match self.next_stop(thread, Instant::now() + STEP, false)? {

@@ -102,6 +102,43 @@ mod tests {
         }
     }
 
+    /// Reads the clock all the time, and spends about a quarter of its time in a handler of signals.
+    const INTERRUPTED: &str = "#include <signal.h>\n#include <time.h>\n#include <unistd.h>\n\
+        void handle(int signal) { unsigned long long end = __builtin_ia32_rdtsc() + 10000000; while (__builtin_ia32_rdtsc() < end); ualarm(10000, 0); }\n\
+        int main() { struct timespec now; signal(SIGALRM, handle); ualarm(10000, 0); write(1, \"\", 1); for (;;) clock_gettime(CLOCK_MONOTONIC, &now); }";
+
+    #[test]
+    fn a_thread_that_a_signal_has_interrupted_in_the_clock_survives_its_change() {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("main.c"), INTERRUPTED).unwrap();
+        let built = Command::new("cc").arg("main.c").current_dir(&folder).output();
+        if partita_skip::skip_optional(
+            "a C compiler, and clocks that can be changed",
+            built.is_ok() && obstacle().is_none(),
+        ) {
+            return;
+        }
+        let mut command = Command::new(folder.path().join("a.out"));
+        let mut program = Sleeper(command.stdout(std::process::Stdio::piped()).spawn().unwrap());
+        std::io::Read::read_exact(program.0.stdout.as_mut().unwrap(), &mut [0]).unwrap();
+        for step in [1, 0].repeat(100) {
+            let wanted = Wanted {
+                epoch: Epoch::now(),
+                boot_ahead: 0,
+                wall: Distortion {
+                    step,
+                    ..Distortion::NONE
+                },
+                monotonic: Distortion::NONE,
+                at_once: true,
+            };
+            let patched = patch(program.0.id().cast_signed(), &wanted);
+            assert!(matches!(patched, Ok(_) | Err(ClockError::Busy(_))), "{patched:?}");
+            std::thread::sleep(std::time::Duration::from_millis(1));
+        }
+        assert_eq!(program.0.try_wait().unwrap(), None);
+    }
+
     /// Compares the machine code with the formula that it implements.
     #[test]
     fn the_machine_code_matches_the_formula() {
