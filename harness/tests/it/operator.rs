@@ -191,7 +191,7 @@ fn check_target_names_what_goes_wrong_at_a_restart() {
     if lacks_python() {
         return;
     }
-    let hangs = ["n2 (pid", "hung: it did not end within 5 s after SIGTERM"];
+    let hangs = ["n2 (pid", "slow to stop: it did not end within 5 s after SIGTERM"];
     check_target("", "kv.toml:operated --variable flaw=hangs", 0, &hangs);
     let told = check_target(
         "",

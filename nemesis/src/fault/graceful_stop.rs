@@ -54,7 +54,7 @@ pub(super) async fn stop(cluster: &Cluster, nodes: &[usize]) -> Evidence {
                 let grace = grace.as_secs();
                 let signal = cluster.command(node).unwrap_or_default().signal_to_end();
                 let hung = format!(
-                    "{who} hung: it did not end within {grace} s after {signal}, and was killed; its process is {state}"
+                    "{who} hangs, or is slow to stop: it did not end within {grace} s after {signal}, and was killed; its process is {state}"
                 );
                 // It comes first, since a long list is cut.
                 evidence = Evidence::uncertain(hung).and(evidence);
