@@ -47,10 +47,14 @@ impl Worker {
     fn new_process(&mut self, home: usize, is_patient: bool) -> anyhow::Result<Process> {
         let (factory, number) = (&self.clients.factory, self.next);
         self.next += u64::from(self.count);
+        let timeout = match self.late_calls {
+            Some(_) => factory.load_timeout(is_patient),
+            None => factory.final_timeout,
+        };
         let ready = lock(&self.clients.ready).remove(&number);
         Ok(Process {
             number,
-            client: ready.map_or_else(|| factory.for_worker(home, number, is_patient), Ok)?,
+            client: ready.map_or_else(|| factory.create(home, number, timeout), Ok)?,
             is_patient,
             served_by: None,
         })
@@ -163,9 +167,8 @@ impl Worker {
                 Some(late_calls) => match tokio::time::timeout(timeout, &mut call).await {
                     Ok(ended) => ended,
                     Err(_) => {
-                        operations.give_up(process.number, turn, &op, timeout);
-                        let who = (process.number, op, node.map(str::to_owned));
-                        let late = late_calls.add(Arc::clone(&clients), who, call);
+                        let given_up = operations.give_up(process.number, turn, op, node, began.elapsed());
+                        let late = late_calls.add(Arc::clone(&clients), given_up, call);
                         patient_call = process.is_patient.then_some(late).or(patient_call);
                         continue;
                     }
