@@ -306,6 +306,7 @@ impl Target for Nats {
         Ok(Box::new(NatsObserver {
             http: http::client(timeout, source)?,
             cluster: cluster.to_vec(),
+            names: self.names(),
             source,
         }))
     }
@@ -315,7 +316,12 @@ impl Target for Nats {
         cluster: &[Node],
         timeout: Duration,
     ) -> Result<Option<Box<dyn Administrator>>, ClientError> {
-        let administrator = NatsAdministrator::new(cluster, self.names(), timeout)?;
+        let administrator = NatsAdministrator::new(
+            cluster,
+            self.names(),
+            stream_configuration(cluster, self.history),
+            timeout,
+        )?;
         Ok(Some(Box::new(administrator)))
     }
 }
@@ -384,6 +390,18 @@ impl std::fmt::Display for ApiError {
     }
 }
 
+fn stream_configuration(cluster: &[Node], history: Option<u32>) -> String {
+    let configuration = json!({
+        "name": STREAM,
+        "subjects": [format!("{STREAM}.>")],
+        "storage": "file",
+        "num_replicas": cluster.len(),
+        "allow_direct": true,
+        "max_msgs_per_subject": history.map_or(-1, i64::from),
+    });
+    configuration.to_string()
+}
+
 async fn make_stream(
     cluster: &[Node],
     source: Option<IpAddr>,
@@ -408,18 +426,10 @@ async fn make_stream(
     {
         return Err("the stream could not be created: the servers have no leader".into());
     }
-    let configuration = json!({
-        "name": STREAM,
-        "subjects": [format!("{STREAM}.>")],
-        "storage": "file",
-        "num_replicas": cluster.len(),
-        "allow_direct": true,
-        "max_msgs_per_subject": history.map_or(-1, i64::from),
-    });
     let subject = format!("$JS.API.STREAM.CREATE.{STREAM}");
     let asked = async {
         let mut connection = Connection::open(first.control, source, "founder").await?;
-        let text = configuration.to_string();
+        let text = stream_configuration(cluster, history);
         connection.ask(&subject, None, text.as_bytes()).await
     };
     match asked.await.map_err(|error| format!("{}: {error}", first.name))? {

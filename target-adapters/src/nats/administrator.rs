@@ -33,6 +33,8 @@ pub(super) struct NatsAdministrator {
     http: reqwest::Client,
     cluster: Vec<Node>,
     names: Arc<ServerNames>,
+    /// That of the stream, as JSON.
+    configuration: String,
     timeout: Duration,
 }
 
@@ -84,12 +86,14 @@ impl NatsAdministrator {
     pub(super) fn new(
         cluster: &[Node],
         names: Arc<ServerNames>,
+        configuration: String,
         timeout: Duration,
     ) -> Result<NatsAdministrator, ClientError> {
         Ok(NatsAdministrator {
             http: http::client(REPORT_TIMEOUT, None)?,
             cluster: cluster.to_vec(),
             names,
+            configuration,
             timeout,
         })
     }
@@ -111,12 +115,21 @@ impl NatsAdministrator {
     /// Takes the steps of a change of members until it is done, or the time is over.
     async fn follow(&self, node: usize, next: impl Fn(&Reports<'_>, &str) -> Step) -> Changed {
         let (name, began) = (self.names.current(&self.cluster[node]), Instant::now());
-        let mut may_take_effect = false;
+        let (mut may_take_effect, mut has_refilled) = (false, false);
         loop {
             let step = next(&self.reports().await, &name);
             let changed = match step {
                 Step::Done => return Changed::Done,
                 Step::Wait(why) => Changed::Rejected(why.into()),
+                Step::Refill(at) => {
+                    // The leader gets the first chance to do that by itself.
+                    if began.elapsed() >= self.timeout / 2 && !std::mem::replace(&mut has_refilled, true) {
+                        let subject = format!("$JS.API.STREAM.UPDATE.{STREAM}");
+                        // The next reports show what came of it.
+                        let _ = self.ask(at, None, &subject, &self.configuration).await;
+                    }
+                    Changed::Rejected("the server has joined, but has no replica of the stream".into())
+                }
                 Step::RemoveServer(at, server) => {
                     let request = json!({ "peer": server }).to_string();
                     let asked = self.ask(at, Some(OPERATOR), "$JS.API.SERVER.REMOVE", &request);

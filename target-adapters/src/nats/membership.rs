@@ -16,6 +16,8 @@ pub(super) enum Step {
     RemoveServer(usize, String),
     /// Ask it to take that server out of the stream. It forgets to if leadership changes at the wrong moment.
     RemovePeer(usize, String),
+    /// Ask it for the stream's full number of replicas again. It may not have given the free place to a server that has joined.
+    Refill(usize),
 }
 
 /// The reports of the nodes that answered.
@@ -102,7 +104,7 @@ impl Reports<'_> {
         } else if stream.servers().any(|server| server == name) {
             Step::Done
         } else if servers.servers().any(|server| server == name) {
-            Step::Wait("the server has joined, but has no replica of the stream")
+            Step::Refill(at)
         } else {
             Step::Wait("the server has not joined")
         }
@@ -150,7 +152,8 @@ mod tests {
     fn a_node_is_added_when_the_stream_has_it_under_its_new_name_only() {
         let cluster = crate::tests::cluster();
         let step = |servers, stream| reports(&cluster, servers, stream).to_add(2, "n3~2");
-        assert!(matches!(step("n2 n3~2", "n2"), Step::Wait(_)));
+        assert!(matches!(step("n2", "n2"), Step::Wait(_)));
+        assert_eq!(step("n2 n3~2", "n2"), Step::Refill(0));
         assert_eq!(
             step("n2 n3~1 n3~2", "n2 n3~1"),
             Step::RemoveServer(0, "n3~1".into())

@@ -20,6 +20,10 @@ impl ServerNames {
         }
     }
 
+    pub(super) fn has_renamed(&self) -> bool {
+        lock(&self.0).values().any(|it| it.0 > 0)
+    }
+
     pub(super) fn note_removed(&self, node: &Node) {
         lock(&self.0).entry(node.name.clone()).or_default().1 = true;
     }

@@ -2,15 +2,16 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde::Deserialize;
 
 use super::connection::{Connection, Reply};
-use super::monitoring::{self, Report, State};
+use super::monitoring::{self, Group, Report, State};
 use super::replica_messages;
-use super::server_names::node_of;
+use super::server_names::{ServerNames, node_of};
 use super::{ApiError, STREAM};
 use crate::client_skeleton::within;
 use crate::{BoxFuture, Checksum, Contents, Node, Observer, Status};
@@ -21,6 +22,7 @@ const INFO_TIMEOUT: Duration = Duration::from_secs(1);
 pub(super) struct NatsObserver {
     pub(super) http: reqwest::Client,
     pub(super) cluster: Vec<Node>,
+    pub(super) names: Arc<ServerNames>,
     pub(super) source: Option<IpAddr>,
 }
 
@@ -28,7 +30,17 @@ impl Observer for NatsObserver {
     fn status(&self, node: usize) -> BoxFuture<'_, Result<Status, String>> {
         Box::pin(async move {
             let report = monitoring::ask(&self.http, &self.cluster[node]).await?;
-            Ok(status(&self.cluster, node, &report))
+            let mut status = status(&self.cluster, node, &report);
+            // Only a replacement can leave a former server behind.
+            if let Some(group) = report.stream().map(|it| &it.cluster)
+                && !group.raft_group.is_empty()
+                && self.names.has_renamed()
+            {
+                let peers = monitoring::raft_peers(&self.http, &self.cluster[node], &group.raft_group).await;
+                status.members = (status.members.zip(peers.ok()))
+                    .map(|(members, peers)| with_former(members, group, peers));
+            }
+            Ok(status)
         })
     }
 
@@ -73,6 +85,18 @@ impl Observer for NatsObserver {
             Some(replica_messages::read(&self.cluster, self.source, &states).await)
         })
     }
+}
+
+/// Adds the servers that still count in Raft, although the stream was taken from them.
+fn with_former(mut members: Vec<String>, group: &Group, peers: Vec<String>) -> Vec<String> {
+    let is_former = |id: &String| group.replicas.iter().all(|it| it.peer != *id);
+    members.extend(
+        peers
+            .into_iter()
+            .filter(is_former)
+            .map(|id| format!("the removed server {id}")),
+    );
+    members
 }
 
 fn state(report: &Report) -> Result<State, String> {
@@ -162,6 +186,18 @@ mod tests {
             assert_eq!(status(&cluster, 1, &report).leader, None, "{none}");
             assert!(checksum(&report).is_err());
         }
+    }
+
+    #[test]
+    fn a_server_that_only_raft_still_counts_is_listed_by_its_id() {
+        let report = report(r#""replicas":[{"name":"n1","peer":"a"}]"#, "");
+        let group = &report.stream().unwrap().cluster;
+        let members = with_former(
+            vec!["n1".into(), "n2".into()],
+            group,
+            vec!["a".into(), "b".into()],
+        );
+        assert_eq!(members, ["n1", "n2", "the removed server b"]);
     }
 
     #[test]
