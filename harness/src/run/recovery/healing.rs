@@ -30,6 +30,7 @@ pub(super) async fn heal(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Re
     let (began, cluster) = (Instant::now(), &live.faults.cluster);
     cluster.final_heal()?;
     live.launcher.restarter.hurry();
+    crate::run::load::nemesis(run, live).repair_lost_majority().await;
     let overdue = async {
         while !patience::is_overdue(run, began.elapsed()) {
             sleep(ASK_EVERY).await;
