@@ -106,7 +106,7 @@ fn a_node_that_turns_read_only_is_found_though_its_clients_move_to_others() {
 
 #[test]
 fn a_table_that_every_node_denies_is_lost_data() {
-    let story = ["acknowledged data is gone: ", CAUSE, "no such table"];
+    let story = ["acknowledged data is gone: ", "no such table"];
     expect(
         "lost-table",
         &[CALLS, "gone = 'no such table'", STATUS],

@@ -115,9 +115,16 @@ impl Consumer {
         if let Some(error) = created.error {
             return Err(error.to_string());
         }
+        let node =
+            node_of(cluster, &created.cluster.leader).ok_or("the response does not name its server")?;
+        // Another server may not know of the consumer yet, and would drop the request for its messages.
+        if node != at {
+            let opened = Connection::open(cluster[node].control, source, "comparer").await;
+            connection = opened.map_err(|error| error.to_string())?;
+        }
         Ok(Consumer {
             connection,
-            node: node_of(cluster, &created.cluster.leader).ok_or("the response does not name its server")?,
+            node,
             name: created.name,
         })
     }

@@ -145,18 +145,17 @@ async fn denied(run: &RunContext<'_>, live: &LiveCluster) -> RecoveryFailure {
         };
         let since = *since.get_or_insert(live.recorder.now());
         if Duration::from_nanos(asked.saturating_sub(since)) >= patience::for_denial(run) {
-            return data_gone(run, since, errors.swap_remove(0));
+            return data_gone(run, errors.swap_remove(0));
         }
     }
 }
 
-/// The failure of a cluster whose nodes have all given this error since that time.
-pub(super) fn data_gone(run: &RunContext<'_>, since: u64, error: String) -> RecoveryFailure {
-    let what =
-        "writes were acknowledged, but every node has denied the stream, table or queue that took them";
+/// The failure of a cluster whose nodes have all given this error. It names no time, since the last fault before that need not be the
+/// one that lost the data.
+pub(super) fn data_gone(run: &RunContext<'_>, error: String) -> RecoveryFailure {
+    let what = "writes were acknowledged, but every node denies the stream, table or queue that took them";
     RecoveryFailure {
         nodes: run.plan.nodes.clone(),
-        noticed: Some(since),
         error: Some(error.clone()),
         refusal: Some(error),
         ..RecoveryFailure::of(RecoveryCause::DataGone, what.into())

@@ -264,8 +264,8 @@ async fn resume_load(
     stop.send_replace(true);
     let next = work.await?;
     let mut failures = service().open_failures();
-    if let Some((since, error)) = denial() {
-        recovery.failures = vec![healing::data_gone(run, since, error)];
+    if let Some(error) = denial() {
+        recovery.failures = vec![healing::data_gone(run, error)];
     } else if !is_ready {
         failures.retain(|it| began.elapsed() >= limit && service().concerns_all(it) && !is_restored());
         recovery.failures.extend(failures);

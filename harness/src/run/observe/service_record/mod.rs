@@ -409,9 +409,8 @@ impl ServiceRecord {
         (self.tallies.iter()).any(|(function, tally)| !function.is_read_only && tally.successes > 0)
     }
 
-    /// If nothing has succeeded for so long, and the clients of every node were told that the data does not exist: since when, and in
-    /// which words.
-    pub(crate) fn denial(&self, lasting_ns: u64) -> Option<(u64, String)> {
+    /// If nothing has succeeded for so long, and the clients of every node were told that the data does not exist: in which words.
+    pub(crate) fn denial(&self, lasting_ns: u64) -> Option<String> {
         self.refused.denial(self.nodes.len(), lasting_ns)
     }
 

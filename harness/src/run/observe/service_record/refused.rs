@@ -42,14 +42,14 @@ impl Refused {
             .last = time;
     }
 
-    /// If the clients of so many nodes have been denied for so long: since when, and in which words.
-    pub(super) fn denial(&self, nodes: usize, lasting_ns: u64) -> Option<(u64, String)> {
+    /// If the clients of so many nodes have been denied for so long: in which words.
+    pub(super) fn denial(&self, nodes: usize, lasting_ns: u64) -> Option<String> {
         let lasting = self
             .denials
             .values()
             .filter(|it| it.last - it.first >= lasting_ns);
         let first = lasting.clone().min_by_key(|it| it.first)?;
-        (lasting.count() >= nodes).then(|| (first.first, first.error.clone()))
+        (lasting.count() >= nodes).then(|| first.error.clone())
     }
 
     /// How these nodes refuse. Chance must not choose among the words, so writes come before reads, and answers before timeouts.
