@@ -71,7 +71,7 @@ fn lists() {
 /// What most runs that find something show, and what a proof by trying every order can not reach.
 #[test]
 fn a_long_list_that_misses_an_item_has_a_name() {
-    let appends: String = (0..60)
+    let appends: String = (0..70)
         .map(|i| {
             format!(
                 "{} 1 invoke append {i}; {} 1 ok append {i}; ",
@@ -80,26 +80,26 @@ fn a_long_list_that_misses_an_item_has_a_name() {
             )
         })
         .collect();
-    let shown: Vec<String> = (0..60).filter(|i| *i != 59).map(|i| i.to_string()).collect();
+    let shown: Vec<String> = (0..70).filter(|i| *i != 69).map(|i| i.to_string()).collect();
     let read = format!("900 3 invoke read; 910 3 ok read [{}]", shown.join(","));
     let told = story_of_many("list", "lost write", &(appends + &read));
-    assert!(told.contains("59 was not in the list"), "{told}");
+    assert!(told.contains("69 was not in the list"), "{told}");
 }
 
 #[test]
 fn two_long_lists_in_different_orders_have_a_name() {
     // All at the same time: any order would do.
-    let begun: String = (0..60)
+    let begun: String = (0..70)
         .map(|i| format!("{} {i} invoke append {i}; ", i + 1))
         .collect();
-    let ended: String = (0..60)
+    let ended: String = (0..70)
         .map(|i| format!("{} {i} ok append {i}; ", i + 100))
         .collect();
-    let shown: Vec<String> = (0..60).map(|i| i.to_string()).collect();
+    let shown: Vec<String> = (0..70).map(|i| i.to_string()).collect();
     let mut swapped = shown.clone();
     swapped.swap(30, 31);
     let reads = format!(
-        "800 63 invoke read; 810 63 ok read [{}]; 900 64 invoke read; 910 64 ok read [{}]",
+        "800 73 invoke read; 810 73 ok read [{}]; 900 74 invoke read; 910 74 ok read [{}]",
         shown.join(","),
         swapped.join(",")
     );
