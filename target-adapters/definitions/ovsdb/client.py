@@ -27,7 +27,6 @@ class Connection:
     def receive(self) -> Json:
         while True:
             try:
-                message: Json
                 message, end = json.JSONDecoder().raw_decode(self.text)
             except ValueError:  # not all of it is there
                 received = self.socket.recv(1 << 16)
@@ -36,7 +35,7 @@ class Connection:
                 self.text += received.decode()
             else:
                 self.text = self.text[end:].lstrip()
-                return message
+                return dict(message)
 
     def call(self, method: str, params: list[Any], seconds: float) -> Any:
         self.socket.settimeout(seconds)
@@ -133,8 +132,8 @@ def perform(request: Json) -> Json:
     keep(client, node, connection)
     if problems := errors(results):
         is_other_value = f == "cas" and problems == ["timed out"]
-        error = "the key has another value" if is_other_value else json.dumps(problems)
-        return {"type": "fail" if is_other_value else "info", "node": node, "error": error}
+        why = "the key has another value" if is_other_value else json.dumps(problems)
+        return {"type": "fail" if is_other_value else "info", "node": node, "error": why}
     if f in ("write", "cas"):
         return {"type": "ok", "node": node}
     rows = results[-1]["rows"]
