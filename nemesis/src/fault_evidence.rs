@@ -41,7 +41,7 @@ impl Evidence {
     pub(crate) fn outcome(&self) -> FaultOutcome {
         match self.is_uncertain {
             _ if self.is_skipped => FaultOutcome::Skipped,
-            false => FaultOutcome::Took,
+            false => FaultOutcome::Confirmed,
             true => FaultOutcome::Uncertain,
         }
     }

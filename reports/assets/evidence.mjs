@@ -47,7 +47,7 @@ export function evidenceView(page, nodes, rate) {
     const isOutage = ["max-outage", "recovery", "availability"].includes(finding?.check ?? "");
     figures = [drawing ?? [], isOutage ? rate ?? [] : [], nodes, charts].flat();
     const events = nodes.eventsOf(finding, anomaly);
-    const notes = [finding?.is_main ? page.standing ?? null : null, ...page.notes];
+    const notes = [finding?.is_main ? page.cause_confidence ?? null : null, ...page.notes];
     view.replaceChildren(make("div", {},
       finding?.detail && !anomaly && make("p", { class: "story" }, prose(finding.detail)),
       !(finding?.invariant && events) && quoteView(finding ? finding.quote : page.quote),

@@ -61,7 +61,7 @@ type Timeline = {
 
 /** As far as the modules use it. `view/mod.rs` describes each member. */
 type Page = Record<"verdict" | "word" | "headline", string> & Record<"weak" | "failover" | "quote", string | null>
-  & Partial<Record<"standing" | "shrunk" | "steps", string>> & Record<"brief" | "survived" | "why" | "gaps" | "notes", string[]> & {
+  & Partial<Record<"cause_confidence" | "shrunk" | "steps", string>> & Record<"brief" | "survived" | "why" | "gaps" | "notes", string[]> & {
   findings: import("./banner.mjs").Finding[];
   anomalies: Anomaly[];
   anomalies_left_out: number;

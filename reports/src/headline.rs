@@ -4,7 +4,7 @@ use partita_checker::{Analysis, Anomaly, Verdict};
 use partita_history::clock;
 use partita_stored_run::CRASH;
 
-use crate::cause::standing;
+use crate::cause::confidence;
 use crate::display;
 use crate::report::Report;
 use crate::run_words::RunWords;
@@ -111,7 +111,7 @@ impl Headline {
             // With an extent, the violation has not been explained yet.
             None => extent.take().unwrap_or_else(|| run.sentence(&run.summary.reason)),
         };
-        let cause = standing::cause(run);
+        let cause = confidence::cause(run);
         Headline {
             text,
             extent,

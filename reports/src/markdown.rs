@@ -6,8 +6,8 @@ use partita_checker::{Analysis, Anomaly, Severity, Verdict};
 use partita_stored_run::{Run, STACK, Summary};
 
 use crate::anomaly_context;
+use crate::cause::confidence::cause_confidence;
 use crate::cause::picture::picture;
-use crate::cause::standing::standing;
 use crate::display;
 use crate::headline::{self, Headline};
 use crate::item_table::{self, ItemTable, Line};
@@ -102,7 +102,7 @@ fn render(run: &Report<'_>) -> String {
 
 /// How far the cause is established, and the picture as a table of at `most` so many rows.
 pub(crate) fn cause(out: &mut String, run: &Report<'_>, most: usize) {
-    paragraph(out, &standing(run).unwrap_or_default());
+    paragraph(out, &cause_confidence(run).unwrap_or_default());
     let Some(picture) = picture(run) else { return };
     let _ = write!(out, "### {}\n\n", picture.title);
     let rows = picture

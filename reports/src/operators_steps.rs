@@ -9,7 +9,7 @@ pub(crate) fn note(history: &History) -> Option<String> {
     let steps =
         Vec::from_iter(Injection::all(&history.faults).filter(|it| it.event.f == AFTER_LOST_MAJORITY));
     let when = |step: &Injection<'_>| match step.healed.map(|it| it.value.outcome) {
-        Some(Some(FaultOutcome::Took)) => clock(step.event.time, 1),
+        Some(Some(FaultOutcome::Confirmed)) => clock(step.event.time, 1),
         Some(_) => format!("{} (it failed)", clock(step.event.time, 1)),
         None => format!("{} (it did not end)", clock(step.event.time, 1)),
     };

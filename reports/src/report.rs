@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::ops::Deref;
 use std::sync::OnceLock;
 
-use partita_checker::findings::{Findings, SqlLife};
+use partita_checker::findings::{Findings, SqlTestCase};
 use partita_checker::{Analysis, Anomaly, Verdict};
-use partita_stored_run::cause::Clues;
+use partita_stored_run::cause::CauseFiles;
 use partita_stored_run::timeline::Timeline;
 use partita_stored_run::{LoadError, Run, RunFile, Summary, WARNINGS};
 
@@ -24,7 +24,7 @@ pub struct Report<'a> {
     findings: Cow<'a, [Findings]>,
     /// Why the stored findings could not be used.
     problem: Option<LoadError>,
-    pub(crate) clues: Clues,
+    pub(crate) cause_files: CauseFiles,
     timeline: OnceLock<Timeline>,
 }
 
@@ -42,7 +42,7 @@ impl<'a> Report<'a> {
         Report {
             run,
             findings: findings.into(),
-            clues: Clues::of(run),
+            cause_files: CauseFiles::of(run),
             timeline: OnceLock::new(),
             problem: None,
         }
@@ -55,7 +55,7 @@ impl<'a> Report<'a> {
         Report {
             run,
             findings: findings.into(),
-            clues: Clues::of(run),
+            cause_files: CauseFiles::of(run),
             timeline: OnceLock::new(),
             problem,
         }
@@ -82,7 +82,7 @@ impl<'a> Report<'a> {
             .filter_map(|check| self.findings(check))
     }
 
-    pub(crate) fn sql_test_case(&self, check: &Analysis, anomaly: &Anomaly) -> Option<&SqlLife> {
+    pub(crate) fn sql_test_case(&self, check: &Analysis, anomaly: &Anomaly) -> Option<&SqlTestCase> {
         self.findings(check)?
             .lives
             .iter()
@@ -142,7 +142,7 @@ impl<'a> Report<'a> {
             .chain(self.run.notes.iter().cloned())
             .chain(problem)
             .chain(unread)
-            .chain(self.clues.notes.iter().cloned())
+            .chain(self.cause_files.notes.iter().cloned())
             .collect()
     }
 }

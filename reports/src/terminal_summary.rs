@@ -10,7 +10,7 @@ pub use self::screen::Screen;
 use partita_stored_run::{Run, RunFile, STACK, times};
 
 use crate::anomaly_context;
-use crate::cause::standing::standing;
+use crate::cause::confidence::cause_confidence;
 use crate::display;
 use crate::headline::{self, Headline};
 use crate::item_table;
@@ -213,8 +213,8 @@ fn explanation(page: &mut Sheet, run: &Report<'_>, is_verbose: bool) {
         page.fact_in_lines("violations", lines.into_iter().map(line));
         page.gap();
     }
-    if let Some(standing) = standing(run) {
-        page.reason(&standing, 2);
+    if let Some(cause_confidence) = cause_confidence(run) {
+        page.reason(&cause_confidence, 2);
         page.gap();
     }
 }

@@ -69,7 +69,7 @@ pub fn kept_run(run: &Path) -> Option<PathBuf> {
 
 /// All of it, for one run.
 #[derive(Debug, Default)]
-pub struct Clues {
+pub struct CauseFiles {
     /// None unless shrinking has kept this run.
     pub cause: Option<Cause>,
     pub hits: Vec<Hit>,
@@ -81,38 +81,38 @@ pub struct Clues {
     pub notes: Vec<String>,
 }
 
-impl Clues {
-    pub fn of(run: &Run) -> Clues {
-        let (mut clues, directory) = (Clues::default(), &run.directory);
+impl CauseFiles {
+    pub fn of(run: &Run) -> CauseFiles {
+        let (mut cause_files, directory) = (CauseFiles::default(), &run.directory);
         if run.plan.is_none() || directory.as_os_str().is_empty() {
-            return clues;
+            return cause_files;
         }
         match read_json(&RunFile::Cause.of(directory)) {
-            Ok(cause) => clues.cause = cause,
-            Err(error) => clues
+            Ok(cause) => cause_files.cause = cause,
+            Err(error) => cause_files
                 .notes
                 .push(format!("The results of shrinking are left out: {error}.")),
         }
-        match read_records(&RunFile::Hits.of(directory), &mut clues.notes) {
-            Ok(hits) => clues.hits = hits,
-            Err(error) => clues
+        match read_records(&RunFile::Hits.of(directory), &mut cause_files.notes) {
+            Ok(hits) => cause_files.hits = hits,
+            Err(error) => cause_files
                 .notes
                 .push(format!("The events of faults are left out: {error}.")),
         }
-        match read_records(&RunFile::Resources.of(directory), &mut clues.notes) {
-            Ok(samples) => clues.resources = samples,
-            Err(error) => clues
+        match read_records(&RunFile::Resources.of(directory), &mut cause_files.notes) {
+            Ok(samples) => cause_files.resources = samples,
+            Err(error) => cause_files
                 .notes
                 .push(format!("The nodes' resources are left out: {error}.")),
         }
-        match read_records(&RunFile::Traffic.of(directory), &mut clues.notes) {
-            Ok(traffic) => clues.traffic = traffic,
-            Err(error) => clues
+        match read_records(&RunFile::Traffic.of(directory), &mut cause_files.notes) {
+            Ok(traffic) => cause_files.traffic = traffic,
+            Err(error) => cause_files
                 .notes
                 .push(format!("The messages between nodes are left out: {error}.")),
         }
-        clues.shrunk = kept_run(directory).and_then(|it| Some(it.file_name()?.to_str()?.to_owned()));
-        clues
+        cause_files.shrunk = kept_run(directory).and_then(|it| Some(it.file_name()?.to_str()?.to_owned()));
+        cause_files
     }
 
     /// How many runs passed without this fault, if any did.

@@ -373,15 +373,15 @@ mod tests {
                 spans: Vec::new(),
             },
         };
-        use FaultOutcome::{Skipped, Took, Uncertain};
+        use FaultOutcome::{Confirmed, Skipped, Uncertain};
         use FaultPhase::{Healed, Injected, Planned};
         let counts = crate::measures::count_faults::<FaultCount>(&[
             event(Planned, None, &[]),
-            event(Injected, Some(Took), &["n1", "n2"]),
-            event(Healed, Some(Took), &["n1", "n2"]),
+            event(Injected, Some(Confirmed), &["n1", "n2"]),
+            event(Healed, Some(Confirmed), &["n1", "n2"]),
             event(Injected, Some(Uncertain), &["n2"]),
             event(Healed, Some(Uncertain), &["n2"]),
-            event(Injected, Some(Took), &["n3"]),
+            event(Injected, Some(Confirmed), &["n3"]),
             event(Injected, Some(Skipped), &[]),
         ]);
         let kill = &counts["kill"];

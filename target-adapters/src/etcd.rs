@@ -225,7 +225,7 @@ impl Target for Etcd {
     }
 
     /// Begins the side load, grants the lease and keeps it alive.
-    fn found<'a>(
+    fn initialize<'a>(
         &'a self,
         cluster: &'a [Node],
         source: Option<IpAddr>,

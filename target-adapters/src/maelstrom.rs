@@ -192,7 +192,7 @@ impl Target for Maelstrom {
         command
     }
 
-    fn surroundings(&self, _: &[Node], _: &Node, data: &Path) -> ProcessEnv {
+    fn process_env(&self, _: &[Node], _: &Node, data: &Path) -> ProcessEnv {
         ProcessEnv {
             directory: Some(data.to_owned()),
             ..ProcessEnv::default()

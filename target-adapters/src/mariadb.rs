@@ -234,7 +234,7 @@ impl Target for MariaDb {
     }
 
     /// Creates the tables, once all nodes are there to get them.
-    fn found<'a>(
+    fn initialize<'a>(
         &'a self,
         cluster: &'a [Node],
         source: Option<IpAddr>,

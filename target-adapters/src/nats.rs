@@ -253,12 +253,12 @@ impl Target for Nats {
         command
     }
 
-    fn surroundings(&self, _: &[Node], _: &Node, _: &Path) -> ProcessEnv {
-        let mut surroundings = ProcessEnv::default();
+    fn process_env(&self, _: &[Node], _: &Node, _: &Path) -> ProcessEnv {
+        let mut process_env = ProcessEnv::default();
         if self.may_start_mute.load(Relaxed) {
-            surroundings.environment.insert("GOMAXPROCS".into(), "1".into());
+            process_env.environment.insert("GOMAXPROCS".into(), "1".into());
         }
-        surroundings
+        process_env
     }
 
     fn remarks(&self) -> Vec<Remark> {
@@ -272,7 +272,7 @@ impl Target for Nats {
     }
 
     /// Creates the stream, which is idempotent.
-    fn found<'a>(
+    fn initialize<'a>(
         &'a self,
         cluster: &'a [Node],
         source: Option<IpAddr>,
@@ -509,7 +509,7 @@ mod tests {
                 data,
                 Start::Member,
             );
-            let environment = instance.surroundings(&cluster, &cluster[0], data).environment;
+            let environment = instance.process_env(&cluster, &cluster[0], data).environment;
             assert_eq!(
                 environment.contains_key("GOMAXPROCS"),
                 is_kept,

@@ -150,7 +150,7 @@ impl Target for Postgres {
         command
     }
 
-    fn surroundings(&self, _: &[Node], _: &Node, _: &Path) -> ProcessEnv {
+    fn process_env(&self, _: &[Node], _: &Node, _: &Path) -> ProcessEnv {
         ProcessEnv {
             stop_signal: self.patroni.is_none().then_some(SIGINT),
             ..ProcessEnv::default()
@@ -166,7 +166,7 @@ impl Target for Postgres {
         })
     }
 
-    fn found<'a>(
+    fn initialize<'a>(
         &'a self,
         cluster: &'a [Node],
         source: Option<IpAddr>,

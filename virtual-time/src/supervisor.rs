@@ -65,7 +65,7 @@ pub struct Supervisor {
     watchdog: Watchdog,
     has_own_pids: bool,
     /// Wakes whoever calls [`run`](Supervisor::run), when a fault has changed a node.
-    pub stirred: Arc<Notify>,
+    pub woken: Arc<Notify>,
     servers: Option<Servers>,
     /// Found outside of a run, which reports it.
     stuck: Option<(usize, Stuck)>,
@@ -128,7 +128,7 @@ impl Supervisor {
             hosts: (0..nodes).map(host).collect(),
             watchdog: Watchdog::start()?,
             has_own_pids,
-            stirred: Arc::default(),
+            woken: Arc::default(),
             servers: None,
             stuck: None,
             processors: None,
@@ -223,7 +223,7 @@ impl Supervisor {
         let pid = traced.pid();
         (host.traced, host.is_paused) = (Some(traced), false);
         host.lives += 1;
-        self.stir(node);
+        self.wake(node);
         Ok((pid, pipes))
     }
 
@@ -274,7 +274,7 @@ impl Supervisor {
             _ => traced.signal(signal, only),
         }
         host.is_killed |= signal == Signal::SIGKILL;
-        self.stir(node);
+        self.wake(node);
     }
 
     /// Waits until what was done to a node has had its effect: it is gone if it was killed, and has stopped again if its disk has let a
@@ -295,7 +295,7 @@ impl Supervisor {
             if let Err(stuck) = traced.follow_disk(&world) {
                 self.stuck = Some((node, stuck));
             }
-            self.stir(node);
+            self.wake(node);
         }
     }
 
@@ -354,7 +354,7 @@ impl Supervisor {
 
     /// Resets a server's connections to the addresses for which this holds. Returns how many there were.
     pub fn reset_connections(&mut self, node: usize, is_meant: impl Fn(Ipv4Addr) -> bool) -> usize {
-        self.stir(node);
+        self.wake(node);
         let now = self.now();
         (self.servers.as_mut()).map_or(0, |servers| servers.network.reset(node, is_meant, now))
     }
@@ -388,9 +388,9 @@ impl Supervisor {
     }
 
     /// Makes a node due at once, and wakes the caller of `run`.
-    fn stir(&mut self, node: usize) {
+    fn wake(&mut self, node: usize) {
         self.hosts[node].due = Some(0);
-        self.stirred.notify_one();
+        self.woken.notify_one();
     }
 
     /// A node that runs or is paused, and what it can reach.

@@ -111,7 +111,8 @@ pub enum FaultPhase {
 #[serde(rename_all = "lowercase")]
 pub enum FaultOutcome {
     /// The probe confirmed the fault, or its healing.
-    Took,
+    #[serde(rename = "took")]
+    Confirmed,
     /// It was not applied, for example because there was no leader to hit.
     Skipped,
     /// It was applied, but the probe could not confirm it.

@@ -22,7 +22,7 @@ use serde::{Deserialize, Serialize};
 pub use self::item::{Fate, Item, ItemCount};
 pub use self::series::Series;
 pub(crate) use self::series::{ended, seconds_between};
-pub use self::sql_test_case::SqlLife;
+pub use self::sql_test_case::SqlTestCase;
 pub use self::watch_excerpt::{WatchEvent, WatchExcerpt};
 use crate::verdict::Verdict;
 
@@ -61,7 +61,7 @@ pub struct Findings {
     pub watches: Option<Vec<WatchExcerpt>>,
     /// For the model `sql`: the test case of each anomaly.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub lives: Vec<SqlLife>,
+    pub lives: Vec<SqlTestCase>,
 }
 
 /// How often one kind of anomaly occurred.

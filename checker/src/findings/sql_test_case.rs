@@ -5,7 +5,7 @@ use partita_sql_checker::Violation;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SqlLife {
+pub struct SqlTestCase {
     /// The culprit of its anomaly.
     pub operation: OpId,
     pub script: String,
@@ -25,8 +25,8 @@ struct Step {
     disputed: bool,
 }
 
-impl SqlLife {
-    pub(crate) fn new(operation: OpId, it: Violation) -> SqlLife {
+impl SqlTestCase {
+    pub(crate) fn new(operation: OpId, it: Violation) -> SqlTestCase {
         let steps = it.lines.into_iter().map(|line| Step {
             column: line.column,
             sql: line.sql,
@@ -34,7 +34,7 @@ impl SqlLife {
             pending_until: line.pending_until,
             disputed: line.disputed,
         });
-        SqlLife {
+        SqlTestCase {
             operation,
             setup: it.setup,
             names: it.sessions,

@@ -230,7 +230,7 @@ impl<'h> Keys<'h> {
         let span = first.invoked().time..second.completed().map_or(0, |it| it.time);
         let is_its = |node: &String| Some(node.as_str()) == first.node();
         let mut faults = Vec::from_iter(self.history.faults.iter().filter(|it| {
-            (it.value.phase, it.value.outcome) == (FaultPhase::Injected, Some(FaultOutcome::Took))
+            (it.value.phase, it.value.outcome) == (FaultPhase::Injected, Some(FaultOutcome::Confirmed))
                 && !were(it).is_empty()
                 && it.value.nodes.iter().any(is_its)
                 && span.contains(&it.time)

@@ -20,7 +20,7 @@ use partita_transactions::Level as Asked;
 
 pub use self::tally::Tally;
 use self::tally::test_cases;
-use crate::findings::{Findings, SqlLife};
+use crate::findings::{Findings, SqlTestCase};
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker, unspecified};
 use crate::input_error::InputError;
 use crate::interruption::Interruption;
@@ -248,7 +248,7 @@ impl HistoryChecker for SqlChecker {
             findings: Findings {
                 lives: failed
                     .into_iter()
-                    .map(|it| SqlLife::new(it.operation, it.violation))
+                    .map(|it| SqlTestCase::new(it.operation, it.violation))
                     .collect(),
                 ..Findings::default()
             },

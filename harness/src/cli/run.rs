@@ -395,7 +395,7 @@ mod tests {
             value: FaultValue {
                 id: 1,
                 phase: FaultPhase::Injected,
-                outcome: Some(FaultOutcome::Took),
+                outcome: Some(FaultOutcome::Confirmed),
                 what: "isolate the leader".into(),
                 started: 2_150_000,
                 nodes: vec!["n1".into()],

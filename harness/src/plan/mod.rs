@@ -156,7 +156,7 @@ pub(crate) struct Plan {
     /// In a trial of `shrink`: the [`error_ending`] of the original violation.
     pub(crate) lasting_error: Option<String>,
     /// In such a trial: whether work may stand still only briefly.
-    pub(crate) is_impatient: bool,
+    pub(crate) has_short_waits: bool,
     /// When the time of its hunt is over. From then on, a long wait for the cluster to recover ends without a result.
     pub(crate) hunt_ends: Option<std::time::SystemTime>,
     /// Whether it is the control of another run, with one client in all phases.

@@ -122,7 +122,7 @@ impl Plan {
             election_ms: None,
             until: None,
             lasting_error: None,
-            is_impatient: false,
+            has_short_waits: false,
             hunt_ends: None,
             is_control: false,
             is_shrunk: false,

@@ -86,7 +86,7 @@ impl Fix {
         let took = |id: &u64| {
             faults
                 .iter()
-                .any(|it| it.value.id == *id && it.value.outcome == Some(FaultOutcome::Took))
+                .any(|it| it.value.id == *id && it.value.outcome == Some(FaultOutcome::Confirmed))
         };
         let is_judged = matches!(run.verdict, Verdict::Valid | Verdict::Invalid);
         self.reached += u64::from(is_judged && self.pinned.iter().all(took));

@@ -233,7 +233,7 @@ fn in_force(history: &History, now: i64) -> Vec<String> {
             .unwrap_or(planned);
         let state = match it.value.outcome {
             Some(FaultOutcome::Skipped) => return None,
-            Some(FaultOutcome::Took) => "in force",
+            Some(FaultOutcome::Confirmed) => "in force",
             Some(FaultOutcome::Uncertain) => "perhaps in force",
             None => "being injected",
         };

@@ -24,7 +24,7 @@ pub(crate) fn main(directory: &Path, job: &Job, quiet: bool) -> Result<(), Failu
     let mut test = Test::default();
     let seen = run.runtime.block_on(control(&run, &mut test));
     Ok(supervised::hand_over(
-        run.surroundings(),
+        run.clock_context(),
         seen,
         test.zero,
         run.clock.failed_test_case(),

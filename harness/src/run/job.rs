@@ -37,8 +37,8 @@ pub(crate) struct Job {
     pub(crate) until: Option<Until>,
     /// See [`Plan::lasting_error`].
     pub(crate) lasting_error: Option<String>,
-    /// See [`Plan::is_impatient`].
-    pub(crate) is_impatient: bool,
+    /// See [`Plan::has_short_waits`].
+    pub(crate) has_short_waits: bool,
     /// See [`Plan::is_control`].
     pub(crate) is_control: bool,
     /// See [`Plan::election_ms`].
@@ -91,7 +91,7 @@ impl Job {
         plan.hunt_ends = self.hunt_ends.filter(|_| !plan.virtual_time);
         plan.until = self.until;
         plan.lasting_error.clone_from(&self.lasting_error);
-        plan.is_impatient = self.is_impatient;
+        plan.has_short_waits = self.has_short_waits;
         plan.is_control = self.is_control;
         Ok(plan)
     }

@@ -22,7 +22,7 @@ use super::finish::{after_verdict, diagnostics, last_look, store_evidence, teard
 use super::observe::empty_disk;
 use super::observe::exits::EarlyRecord;
 use super::observe::phase_timings::PhaseTimer;
-use super::observe::resources::{Hindrances, Sampling};
+use super::observe::resources::{HostStalls, Sampling};
 use super::observe::seen::{Seen, TimeZero};
 use super::observe::{hits, node_diagnostics, traffic};
 use super::recovery::replica_catch_up;
@@ -56,7 +56,7 @@ pub(crate) async fn execute(run: &RunContext<'_>) -> Ran {
     // 2. to 5. The cluster is tested. Whatever its nodes do after that is no part of the test.
     let mut test = Test::default();
     let steps = test.conduct(run, &cluster, preparing);
-    let (seen, clocks_zero) = run.clock.during(run.surroundings(), &cluster, steps).await;
+    let (seen, clocks_zero) = run.clock.during(run.clock_context(), &cluster, steps).await;
     let zero = clocks_zero.or(test.zero);
     let departures = Departures::of(&cluster);
     let writes = cluster.take_traffic().zip(zero);
@@ -204,15 +204,15 @@ impl Test {
             recovery = replica_catch_up::inspect(run, &live, applied.checksums, is_alarmed, recovery).await;
         }
         metrics.stop().await?;
-        let hindrances = match sampling {
+        let host_stalls = match sampling {
             Some(sampling) => sampling.stop().await?,
-            None => Hindrances::default(),
+            None => HostStalls::default(),
         };
         announcing.shutdown().await;
         let nodes = Nodes {
             snapshots_installed: live.status.snapshots_installed(),
             drawn_groups: live.status.drawn_groups(),
-            standstills: hindrances.standstills.clone(),
+            standstills: host_stalls.standstills.clone(),
             ..nodes
         };
         recording::finish(run, &live)?;
@@ -221,7 +221,7 @@ impl Test {
             recovery,
             nodes,
             watched: Watched::default(),
-            hindrances,
+            host_stalls,
             stalls,
         }))
     }

@@ -222,10 +222,10 @@ fn describe_fault(time: u64, fault: &str, value: &FaultValue) -> Option<String> 
         (FaultPhase::Planned, _) => return None,
         (FaultPhase::Injected, _) if fault == AFTER_LOST_MAJORITY => format!("begins: {evidence}"),
         (FaultPhase::Healed, _) if fault == AFTER_LOST_MAJORITY => format!("ends: {evidence}"),
-        (FaultPhase::Injected, Some(FaultOutcome::Took)) => format!("injected: {what}"),
+        (FaultPhase::Injected, Some(FaultOutcome::Confirmed)) => format!("injected: {what}"),
         (_, Some(FaultOutcome::Skipped)) => format!("skipped: {evidence}"),
         (FaultPhase::Injected, _) => format!("injected, but not confirmed: {what} ({evidence})"),
-        (FaultPhase::Healed, Some(FaultOutcome::Took)) => format!("healed: {nodes}"),
+        (FaultPhase::Healed, Some(FaultOutcome::Confirmed)) => format!("healed: {nodes}"),
         (FaultPhase::Healed, _) => format!("healed, but not confirmed: {nodes} ({evidence})"),
     };
     let at = clock(time, 1);
@@ -264,13 +264,13 @@ mod tests {
             disk_losses: Vec::new(),
             spans: Vec::new(),
         };
-        use FaultOutcome::{Skipped, Took, Uncertain};
+        use FaultOutcome::{Confirmed, Skipped, Uncertain};
         let lines = [
             (FaultPhase::Planned, None),
-            (FaultPhase::Injected, Some(Took)),
+            (FaultPhase::Injected, Some(Confirmed)),
             (FaultPhase::Injected, Some(Skipped)),
             (FaultPhase::Injected, Some(Uncertain)),
-            (FaultPhase::Healed, Some(Took)),
+            (FaultPhase::Healed, Some(Confirmed)),
             (FaultPhase::Healed, Some(Uncertain)),
         ];
         let lines = lines.into_iter().filter_map(|(phase, outcome)| {

@@ -13,8 +13,8 @@ pub(super) fn event(record: &FaultRecord) -> FaultEvent {
     let (phase, outcome, evidence) = match record.phase {
         Phase::Planned => (FaultPhase::Planned, None, ""),
         Phase::Skipped(why) => (FaultPhase::Injected, Some(FaultOutcome::Skipped), why),
-        Phase::Injected => (FaultPhase::Injected, Some(FaultOutcome::Took), ""),
-        Phase::Healed => (FaultPhase::Healed, Some(FaultOutcome::Took), ""),
+        Phase::Injected => (FaultPhase::Injected, Some(FaultOutcome::Confirmed), ""),
+        Phase::Healed => (FaultPhase::Healed, Some(FaultOutcome::Confirmed), ""),
     };
     let roles = record.roles.iter();
     FaultEvent {

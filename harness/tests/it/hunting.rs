@@ -96,9 +96,9 @@ fn a_night_runs_the_strategy_that_is_due_although_it_outlasts_the_budget() {
     std::fs::create_dir(&hunt).unwrap();
     std::fs::write(&state, corpus.to_string()).unwrap();
     // With two jobs, the second run begins before the time is over.
-    let rota = night("2")["effort"]["themes"].take();
-    let runs = ["common-bugs", "random"].map(|name| &rota[name]["episodes"]);
-    assert_eq!(runs, [1, 1], "{rota}");
+    let strategies = night("2")["effort"]["themes"].take();
+    let runs = ["common-bugs", "random"].map(|name| &strategies[name]["episodes"]);
+    assert_eq!(runs, [1, 1], "{strategies}");
 }
 
 #[test]

@@ -169,7 +169,7 @@ impl Fault for AddedFault {
                 Box::pin(async move {
                     context.cluster.resume(0);
                     Healed {
-                        outcome: FaultOutcome::Took,
+                        outcome: FaultOutcome::Confirmed,
                         evidence: "it was told to go on".into(),
                     }
                 })
@@ -177,7 +177,7 @@ impl Fault for AddedFault {
             Injected::new(
                 "the first node",
                 nodes,
-                FaultOutcome::Took,
+                FaultOutcome::Confirmed,
                 format!("paused pid {pid}"),
                 heal,
             )

@@ -71,7 +71,7 @@ fn the_step_is_taken_after_a_lost_majority_and_shown() {
     if lacks_python() {
         return;
     }
-    let (_turn, took) = (small_turn(), Some(FaultOutcome::Took));
+    let (_turn, took) = (small_turn(), Some(FaultOutcome::Confirmed));
     let (folder, told) = run_plan("operated", ALL_KILLED, "", 0);
     let expected = ["kill", AFTER_LOST_MAJORITY].map(|it| (it.to_owned(), took, took));
     assert_eq!(injections(&folder), expected);

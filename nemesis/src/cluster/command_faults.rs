@@ -56,14 +56,14 @@ struct State {
 
 impl Applied {
     fn run(&self, words: &[String]) -> Result<(), String> {
-        succeed(words, &self.commands.surroundings, &self.log)
+        succeed(words, &self.commands.process_env, &self.log)
     }
 
     /// Asks the probe until it says that the fault is in force, or that it is not.
     fn probe(&self, wanted: bool) -> Evidence {
         let deadline = Instant::now() + TIMEOUT;
         loop {
-            let asked = run(&self.commands.probe, &self.commands.surroundings, &self.log);
+            let asked = run(&self.commands.probe, &self.commands.process_env, &self.log);
             let (is_as_wanted, answer) = match asked {
                 Ok((status, _)) if status.success() => (wanted, "it is in force".to_owned()),
                 Ok((status, output)) => (!wanted, format!("it is not in force ({status}{output})")),
@@ -87,8 +87,8 @@ impl Applied {
 }
 
 /// The error has the command and the end of its output.
-fn succeed(words: &[String], surroundings: &ProcessEnv, log: &Path) -> Result<(), String> {
-    match run(words, surroundings, log) {
+fn succeed(words: &[String], process_env: &ProcessEnv, log: &Path) -> Result<(), String> {
+    match run(words, process_env, log) {
         Ok((status, _)) if status.success() => Ok(()),
         Ok((status, output)) => Err(format!("`{}` ended with {status}{output}", words.join(" "))),
         Err(error) => Err(format!("`{}`: {error}", words.join(" "))),
@@ -97,8 +97,8 @@ fn succeed(words: &[String], surroundings: &ProcessEnv, log: &Path) -> Result<()
 
 impl Cluster {
     /// Runs a command of a procedure. Blocks the calling thread.
-    pub(crate) fn run_for(&self, node: usize, (words, surroundings): &StepCommand) -> Result<(), String> {
-        succeed(words, surroundings, &self.folder(node).join(LOG))
+    pub(crate) fn run_for(&self, node: usize, (words, process_env): &StepCommand) -> Result<(), String> {
+        succeed(words, process_env, &self.folder(node).join(LOG))
     }
 
     /// Injects a fault into a node by its commands, and probes it. Blocks the calling thread.
@@ -177,7 +177,7 @@ impl Cluster {
 /// Runs a command. Returns its exit status, and its last line of output as a suffix for a message.
 ///
 /// It is in a process group of its own, so Ctrl-C does not reach it, nor a server that it starts.
-fn run(words: &[String], surroundings: &ProcessEnv, log: &Path) -> io::Result<(ExitStatus, String)> {
+fn run(words: &[String], process_env: &ProcessEnv, log: &Path) -> io::Result<(ExitStatus, String)> {
     let folder = log.parent().unwrap_or(Path::new("."));
     fs::create_dir_all(folder)?;
     let mut output = OpenOptions::new()
@@ -189,8 +189,8 @@ fn run(words: &[String], surroundings: &ProcessEnv, log: &Path) -> io::Result<(E
     let (program, arguments) = words.split_first().ok_or(io::ErrorKind::InvalidInput)?;
     let mut child = Command::new(program)
         .args(arguments)
-        .envs(&surroundings.environment)
-        .current_dir(surroundings.directory.as_deref().unwrap_or(folder))
+        .envs(&process_env.environment)
+        .current_dir(process_env.directory.as_deref().unwrap_or(folder))
         .stdin(Stdio::null())
         .stdout(output.try_clone()?)
         .stderr(output.try_clone()?)
@@ -236,7 +236,7 @@ mod tests {
                 inject: shell("touch hit"),
                 heal: shell("rm hit"),
                 probe: shell(probe),
-                surroundings: ProcessEnv {
+                process_env: ProcessEnv {
                     directory: Some(folder.to_owned()),
                     ..ProcessEnv::default()
                 },

@@ -105,10 +105,10 @@ impl Cluster {
         let Some(supervisor) = &self.supervisor else {
             return std::future::pending().await;
         };
-        let (origin, stirred) = (supervisor.lock().origin, Arc::<Notify>::default());
-        let notify = Arc::clone(&stirred);
+        let (origin, woken) = (supervisor.lock().origin, Arc::<Notify>::default());
+        let notify = Arc::clone(&woken);
         let wake: Wake = Arc::new(move || notify.notify_one());
-        supervisor.lock().stirred = Arc::clone(&stirred);
+        supervisor.lock().woken = Arc::clone(&woken);
         loop {
             let mut active = Vec::new();
             let next_message = loop {
@@ -129,12 +129,12 @@ impl Cluster {
             };
             // Clients take their replies before time passes.
             tokio::task::yield_now().await;
-            if stirred.notified().now_or_never().is_none() {
+            if woken.notified().now_or_never().is_none() {
                 let next = supervisor.lock().next_due().into_iter().chain(next_message).min();
                 wait(
                     origin,
                     next.map(|next| Duration::from_nanos(next.cast_unsigned())),
-                    &stirred,
+                    &woken,
                 )
                 .await;
             }
@@ -156,7 +156,7 @@ pub(super) fn virtual_node(
 }
 
 /// Lets time pass until `next` after the origin, or only as long as nothing else happens.
-async fn wait(origin: Instant, next: Option<Duration>, stirred: &Notify) {
+async fn wait(origin: Instant, next: Option<Duration>, woken: &Notify) {
     let now = origin.elapsed();
     let last_tick = |time: Duration| Duration::from_millis(time.as_millis() as u64);
     let next_tick = last_tick(now) + TICK;
@@ -175,7 +175,7 @@ async fn wait(origin: Instant, next: Option<Duration>, stirred: &Notify) {
     );
     tokio::select! {
         biased;
-        () = stirred.notified() => {}
+        () = woken.notified() => {}
         () = sleep_until(origin + until) => {}
     }
 }

@@ -251,7 +251,7 @@ impl Restart {
             tokio::select! {
                 () = armed.until_held() => wait(cluster, HEAD_START).await,
                 healed = settled => {
-                    evidence.check(healed.outcome == FaultOutcome::Took, healed.evidence);
+                    evidence.check(healed.outcome == FaultOutcome::Confirmed, healed.evidence);
                     if is_named {
                         evidence.note("the call after `then` did not come");
                     }
@@ -290,7 +290,7 @@ impl Restart {
                     .into_iter()
                     .flatten();
                 Evidence::from_iter(
-                    healed.map(|it| Evidence::new(it.outcome == FaultOutcome::Took, it.evidence)),
+                    healed.map(|it| Evidence::new(it.outcome == FaultOutcome::Confirmed, it.evidence)),
                 )
                 .into()
             });

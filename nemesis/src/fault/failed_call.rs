@@ -123,7 +123,7 @@ async fn restart(
         let healed = cut.heal(context).await.into_iter();
         return healed.fold(evidence, |all, it| {
             all.and(Evidence::new(
-                it.outcome == partita_history::FaultOutcome::Took,
+                it.outcome == partita_history::FaultOutcome::Confirmed,
                 it.evidence,
             ))
         });

@@ -122,13 +122,17 @@ async fn inject(mut hit: Hit<'_>) -> Injection {
         )?;
     }
     // Dropping it ends the tasks.
-    let mut stirring = JoinSet::new();
+    let mut rate_tasks = JoinSet::new();
     if event.is_some() {
         running = wait_for_event(&hit, began).await?;
         hit.victims.clone_from(&running);
     } else {
-        stirring.spawn(stir_after_changes(hit.context.clone(), id, hit.victims.clone()));
-        stirring.spawn(take_turns(hit.context.clone(), id, hit.victims.clone()));
+        rate_tasks.spawn(raise_rate_after_changes(
+            hit.context.clone(),
+            id,
+            hit.victims.clone(),
+        ));
+        rate_tasks.spawn(take_turns(hit.context.clone(), id, hit.victims.clone()));
     }
     if functions.is_some() {
         wait_for_breakpoints(&hit, &running, began).await?;
@@ -138,7 +142,7 @@ async fn inject(mut hit: Hit<'_>) -> Injection {
     Ok(
         hit.injected(hit.victims.clone(), evidence, move |context, nodes| async move {
             let _guard = guard;
-            stirring.shutdown().await;
+            rate_tasks.shutdown().await;
             let records = context
                 .cluster
                 .on_each(&nodes, move |_, node| node.end_stalls(id))
@@ -190,7 +194,7 @@ async fn situation(context: &Context) -> (u64, BTreeMap<String, String>, Vec<Pro
     )
 }
 
-async fn stir_after_changes(context: Context, id: u64, nodes: Vec<usize>) {
+async fn raise_rate_after_changes(context: Context, id: u64, nodes: Vec<usize>) {
     let mut before = situation(&context).await;
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -198,7 +202,7 @@ async fn stir_after_changes(context: Context, id: u64, nodes: Vec<usize>) {
         if now != before {
             nodes
                 .iter()
-                .for_each(|&node| context.cluster.node(node).stir_stalls(id));
+                .for_each(|&node| context.cluster.node(node).raise_stall_rate(id));
         }
         before = now;
     }
@@ -206,14 +210,15 @@ async fn stir_after_changes(context: Context, id: u64, nodes: Vec<usize>) {
 
 /// Tells each node of the long stalls of the others.
 async fn take_turns(context: Context, id: u64, nodes: Vec<usize>) {
-    let mut calm_until = Instant::now();
+    let mut suspended_until = Instant::now();
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         for &node in &nodes {
-            // The time is taken before the request, and a little is left out, so that slow answers can't prolong the calm for ever.
+            // The time is taken before the request, and a little is left out, so that slow answers can't prolong the suspension for ever.
             let asked = Instant::now();
-            let length = calm_until.saturating_duration_since(asked + POLL_INTERVAL);
-            calm_until = calm_until.max(asked + context.cluster.node(node).calm_stalls(id, length));
+            let length = suspended_until.saturating_duration_since(asked + POLL_INTERVAL);
+            suspended_until =
+                suspended_until.max(asked + context.cluster.node(node).suspend_long_stalls(id, length));
         }
     }
 }

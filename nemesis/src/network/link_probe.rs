@@ -350,7 +350,7 @@ mod tests {
             open: open.clone(),
         };
         let good = judge(&expected, &open);
-        assert_eq!(good.outcome(), FaultOutcome::Took);
+        assert_eq!(good.outcome(), FaultOutcome::Confirmed);
         assert_eq!(
             good.to_string(),
             "1 of 1 cut links dropped probe datagrams, 5 of 5 others carried them"
@@ -376,6 +376,6 @@ mod tests {
             cut: BTreeSet::new(),
             open: dead.clone(),
         };
-        assert_eq!(judge(&lossy, &dead).outcome(), FaultOutcome::Took);
+        assert_eq!(judge(&lossy, &dead).outcome(), FaultOutcome::Confirmed);
     }
 }

@@ -182,7 +182,7 @@ mod tests {
                 },
                 links.clone(),
             );
-            assert_eq!(probe().await.outcome(), FaultOutcome::Took, "{interference}");
+            assert_eq!(probe().await.outcome(), FaultOutcome::Confirmed, "{interference}");
             assert!(!passes(Some(0), Some(1)) && passes(Some(1), Some(0)) && passes(None, Some(1)));
             network.lift(1).await.unwrap();
             let arrived = Vec::from_iter(std::iter::from_fn(|| switch.take_due()));
@@ -191,7 +191,10 @@ mod tests {
                 vec![(Some(0), Some(1), b"{}".to_vec()); arrivals],
                 "{interference}"
             );
-            assert_eq!(network.probe_healed(&period).await.outcome(), FaultOutcome::Took);
+            assert_eq!(
+                network.probe_healed(&period).await.outcome(),
+                FaultOutcome::Confirmed
+            );
         }
     }
 }

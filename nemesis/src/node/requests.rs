@@ -160,9 +160,9 @@ requests! {
     /// What its stalls have been so far.
     fn stalls_so_far(fault: u64) -> StallRecord;
     /// Makes stalls more frequent for a while.
-    fn stir_stalls(fault: u64) -> ();
+    fn raise_stall_rate(fault: u64) -> ();
     /// Begins no long stall for at least so long. Returns for how long it now begins none.
-    fn calm_stalls(fault: u64, length: Duration) -> Duration;
+    fn suspend_long_stalls(fault: u64, length: Duration) -> Duration;
     /// Waits until no thread is traced any more.
     fn end_stalls(fault: u64) -> StallRecord;
     /// Limits its processes to little more of a resource than they use.

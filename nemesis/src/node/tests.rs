@@ -133,13 +133,18 @@ async fn faults_work_on_nodes_that_only_json_reaches() {
         let injected = inject(&context, id, name).await;
         assert_eq!(
             injected.outcome,
-            FaultOutcome::Took,
+            FaultOutcome::Confirmed,
             "{name}: {}",
             injected.evidence
         );
         assert_eq!(std::fs::read(&file).unwrap() != [7; 100], name == "bit-rot");
         let healed = injected.heal(&context).await.unwrap();
-        assert_eq!(healed.outcome, FaultOutcome::Took, "{name}: {}", healed.evidence);
+        assert_eq!(
+            healed.outcome,
+            FaultOutcome::Confirmed,
+            "{name}: {}",
+            healed.evidence
+        );
         assert_eq!(verify_healed(cluster).await, Ok(()), "{name}");
     }
     assert_eq!(std::fs::read(&file).unwrap(), [7; 100]);
@@ -221,7 +226,7 @@ async fn no_healing_starts_a_node_while_another_fault_has_its_disk() {
     assert!(futures_util::FutureExt::now_or_never(&mut healing).is_none());
     assert!(cluster.status(1).has_ended());
     drop(disk);
-    assert_eq!(healing.await.unwrap().outcome, FaultOutcome::Took);
+    assert_eq!(healing.await.unwrap().outcome, FaultOutcome::Confirmed);
 }
 
 #[tokio::test]

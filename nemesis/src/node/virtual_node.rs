@@ -112,13 +112,13 @@ impl VirtualNode {
             Request::stalls_so_far { fault } => {
                 Response::stalls_so_far(stalls(fault).map(|it| it.record()).unwrap_or_default())
             }
-            Request::stir_stalls { fault } => {
-                stalls(fault).inspect(|it| it.stir());
-                Response::stir_stalls(())
+            Request::raise_stall_rate { fault } => {
+                stalls(fault).inspect(|it| it.raise_rate());
+                Response::raise_stall_rate(())
             }
-            Request::calm_stalls { fault, length } => {
-                Response::calm_stalls(stalls(fault).map_or(Duration::ZERO, |it| it.keep_calm(length)))
-            }
+            Request::suspend_long_stalls { fault, length } => Response::suspend_long_stalls(
+                stalls(fault).map_or(Duration::ZERO, |it| it.suspend_long_stalls(length)),
+            ),
             Request::end_stalls { fault } => {
                 let ended = self.change_stalls(|all| all.remove(&fault));
                 Response::end_stalls(ended.map(|it| it.record()).unwrap_or_default())

@@ -48,7 +48,7 @@ impl Nemesis {
         let value = FaultValue {
             id: FIRST_ID + repair.number,
             phase: FaultPhase::Injected,
-            outcome: Some(FaultOutcome::Took),
+            outcome: Some(FaultOutcome::Confirmed),
             what: "the operator's step".into(),
             // The cluster has waited for it since then.
             started: began,
@@ -65,7 +65,7 @@ impl Nemesis {
         };
         (self.sink)(AFTER_LOST_MAJORITY, value.clone());
         let (outcome, evidence) = match step.await {
-            Ok(()) => (FaultOutcome::Took, "it has succeeded".to_owned()),
+            Ok(()) => (FaultOutcome::Confirmed, "it has succeeded".to_owned()),
             Err(why) => (FaultOutcome::Uncertain, why),
         };
         let ended = FaultValue {
@@ -77,7 +77,7 @@ impl Nemesis {
             ..value
         };
         (self.sink)(AFTER_LOST_MAJORITY, ended);
-        if outcome == FaultOutcome::Took {
+        if outcome == FaultOutcome::Confirmed {
             repair.succeed();
         }
     }

@@ -32,8 +32,8 @@ const LONG_CHANCE: f64 = 0.5;
 /// After this time, a call counts half.
 const HALF_LIFE: Duration = Duration::from_secs(1);
 /// The chances are this many times as high for a while after the cluster has changed.
-const STIRRED_FACTOR: f64 = 2.0;
-const STIRRED: Duration = Duration::from_secs(1);
+const RAISED_RATE_FACTOR: f64 = 2.0;
+const RAISED_RATE: Duration = Duration::from_secs(1);
 /// Other kinds are picked this often, in units of the longest stall.
 const PICKS_LAST: f64 = 1.5;
 /// After a long stall, the next waits for this share of its length. What it has caused must get a chance to show.
@@ -110,9 +110,9 @@ pub(super) struct Chooser {
     options: StallOptions,
     /// For each kind, how many calls there were lately, and when the last one was.
     recent: HashMap<CallKind, (f64, Duration)>,
-    stirred_until: Duration,
+    raised_until: Duration,
     /// No long stall begins before this.
-    calm_until: Duration,
+    suspended_until: Duration,
     has_chosen: bool,
 }
 
@@ -122,21 +122,21 @@ impl Chooser {
             rng: partita_generator::random(options.seed, &format!("stalls of {}", options.node)),
             options,
             recent: HashMap::new(),
-            stirred_until: Duration::ZERO,
-            calm_until: Duration::ZERO,
+            raised_until: Duration::ZERO,
+            suspended_until: Duration::ZERO,
             has_chosen: false,
         }
     }
 
     /// The cluster has just changed.
-    pub(super) fn stir(&mut self, now: Duration) {
-        self.stirred_until = now + STIRRED;
+    pub(super) fn raise_rate(&mut self, now: Duration) {
+        self.raised_until = now + RAISED_RATE;
     }
 
     /// Begins no long stall for at least so long, as another node has one. Returns for how long it now begins none.
-    pub(super) fn keep_calm(&mut self, now: Duration, length: Duration) -> Duration {
-        self.calm_until = self.calm_until.max(now + length);
-        self.calm_until - now
+    pub(super) fn suspend_long_stalls(&mut self, now: Duration, length: Duration) -> Duration {
+        self.suspended_until = self.suspended_until.max(now + length);
+        self.suspended_until - now
     }
 
     /// `None` unless it waits for an event. Otherwise how long to stall the call of this name, if at all.
@@ -162,7 +162,7 @@ impl Chooser {
         if self.options.event.is_some() {
             longest
         } else if frequency == Frequency::Rare
-            && now >= self.calm_until
+            && now >= self.suspended_until
             && self.rng.random_bool(RARE_SITE_CHANCE)
         {
             self.long(BRIEF.end.min(longest), now)
@@ -181,7 +181,7 @@ impl Chooser {
             short
         };
         let length = self.draw(least..longest);
-        self.calm_until = now + length.mul_f64(1.0 + REST_SHARE);
+        self.suspended_until = now + length.mul_f64(1.0 + REST_SHARE);
         length
     }
 
@@ -191,21 +191,22 @@ impl Chooser {
         if !std::mem::replace(&mut self.has_chosen, true) {
             return Some((SHORTEST, false));
         }
-        let factor = if now < self.stirred_until {
-            STIRRED_FACTOR
+        let factor = if now < self.raised_until {
+            RAISED_RATE_FACTOR
         } else {
             1.0
         };
         let longest = self.options.longest;
         let short = longest.mul_f64(SHORT_SHARE).max(SHORTEST);
         let chance = factor * LONG_CHANCE / self.count(kind, now);
-        let length = if now >= self.calm_until && self.rng.random_bool(chance) && self.is_picked(kind, now) {
-            self.long(short, now)
-        } else if self.rng.random_bool(factor * SHORT_CHANCE) {
-            self.draw(SHORTEST..short)
-        } else {
-            return None;
-        };
+        let length =
+            if now >= self.suspended_until && self.rng.random_bool(chance) && self.is_picked(kind, now) {
+                self.long(short, now)
+            } else if self.rng.random_bool(factor * SHORT_CHANCE) {
+                self.draw(SHORTEST..short)
+            } else {
+                return None;
+            };
         Some((length, self.rng.random()))
     }
 
@@ -263,7 +264,7 @@ mod tests {
         let stalls = calls.filter_map(|(ms, kind)| {
             let now = Duration::from_millis(ms);
             if is_stirred {
-                chooser.stir(now);
+                chooser.raise_rate(now);
             }
             chooser.choose(&kind, now).map(|(length, _)| (kind, length))
         });
@@ -323,9 +324,15 @@ mod tests {
     #[test]
     fn no_long_stall_begins_while_another_node_has_one() {
         let mut chooser = chooser(0);
-        let calm = 100 * LONGEST;
-        assert_eq!(chooser.keep_calm(Duration::ZERO, calm), calm);
-        assert_eq!(chooser.keep_calm(LONGEST, Duration::ZERO), calm - LONGEST);
+        let suspension = 100 * LONGEST;
+        assert_eq!(
+            chooser.suspend_long_stalls(Duration::ZERO, suspension),
+            suspension
+        );
+        assert_eq!(
+            chooser.suspend_long_stalls(LONGEST, Duration::ZERO),
+            suspension - LONGEST
+        );
         let first = (0..200_000).find(|&ms| {
             let stall = chooser.choose(&CallKind::new(ms, 0, None), Duration::from_millis(ms));
             stall.is_some_and(|(length, _)| length > LONGEST.mul_f64(SHORT_SHARE))

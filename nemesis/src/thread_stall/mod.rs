@@ -270,13 +270,13 @@ impl Stalls {
     }
 
     /// Makes stalls more frequent for a while.
-    pub(crate) fn stir(&self) {
-        self.chooser.lock().stir(self.now());
+    pub(crate) fn raise_rate(&self) {
+        self.chooser.lock().raise_rate(self.now());
     }
 
     /// Begins no long stall for at least so long. Returns for how long it now begins none.
-    pub(crate) fn keep_calm(&self, length: Duration) -> Duration {
-        self.chooser.lock().keep_calm(self.now(), length)
+    pub(crate) fn suspend_long_stalls(&self, length: Duration) -> Duration {
+        self.chooser.lock().suspend_long_stalls(self.now(), length)
     }
 
     pub(crate) fn record(&self) -> StallRecord {

@@ -68,7 +68,7 @@ pub(crate) async fn partitions(fixture: &mut Fixture) {
         .filter(|name| !apart.contains(name));
     for (id, shape) in steady.chain([GRUDGE]).enumerate() {
         let injected = fixture.inject("partition", shape, id as u64, 7 + id as u64).await;
-        assert_eq!(injected.outcome, FaultOutcome::Took, "{shape}");
+        assert_eq!(injected.outcome, FaultOutcome::Confirmed, "{shape}");
         let cut = cut_links(fixture);
         let names: Vec<String> = cut
             .iter()
@@ -150,7 +150,7 @@ pub(crate) async fn clients(fixture: &Fixture) {
         // The controller itself is not cut off.
         fixture.assert_answers(node, true).await;
     }
-    assert_eq!(injected.outcome, FaultOutcome::Took);
+    assert_eq!(injected.outcome, FaultOutcome::Confirmed);
     fixture.heal(injected).await;
 }
 
@@ -240,7 +240,7 @@ async fn kills(fixture: &Fixture) {
             .map(|node| cluster.status(node).pid().unwrap())
             .collect();
         let injected = fixture.inject("kill", shape.name, 100, 5).await;
-        assert_eq!(injected.outcome, FaultOutcome::Took);
+        assert_eq!(injected.outcome, FaultOutcome::Confirmed);
         for (node, pid) in before.iter().enumerate() {
             let hit = injected.nodes.contains(&cluster.name(node).to_owned());
             assert_eq!(Path::new(&format!("/proc/{pid}")).exists(), !hit);
@@ -277,7 +277,7 @@ async fn pauses(fixture: &Fixture) {
     let cluster = fixture.cluster();
     for shape in fault::find("pause").unwrap().shapes() {
         let injected = fixture.inject("pause", shape.name, 200, 6).await;
-        assert_eq!(injected.outcome, FaultOutcome::Took);
+        assert_eq!(injected.outcome, FaultOutcome::Confirmed);
         for node in 0..NODES {
             let hit = injected.nodes.contains(&cluster.name(node).to_owned());
             fixture.assert_answers(node, !hit).await;
@@ -299,7 +299,7 @@ async fn faults_on_top_of_faults(fixture: &Fixture) {
     let kill = fixture.inject("kill", "leader", 302, 1).await;
     assert_eq!(
         (pause.outcome, kill.outcome),
-        (FaultOutcome::Took, FaultOutcome::Took)
+        (FaultOutcome::Confirmed, FaultOutcome::Confirmed)
     );
     fixture.heal(pause).await;
     assert_eq!(cluster.status(2).pid(), None, "a pause does not heal a kill");

@@ -134,7 +134,7 @@ async fn shifted_uptimes(fixture: &Fixture) {
     let cluster = fixture.cluster();
     for id in [200, 201] {
         let injected = fixture.inject("other-boot", "n2", id, id).await;
-        assert_eq!(injected.outcome, FaultOutcome::Took);
+        assert_eq!(injected.outcome, FaultOutcome::Confirmed);
         assert!(boot_ahead(fixture, 1).await.abs() >= 50, "{}", injected.evidence);
         assert!(boot_ahead(fixture, 0).await.abs() < 10);
         assert!(verify_healed(cluster).await.is_err());
@@ -144,7 +144,7 @@ async fn shifted_uptimes(fixture: &Fixture) {
         assert!(boot_ahead(fixture, 1).await.abs() >= 50);
         // Clock faults and their healing are relative to the shifted clocks.
         let jump = fixture.inject("clock-skew", "n2", id + 20, id).await;
-        assert_eq!(jump.outcome, FaultOutcome::Took);
+        assert_eq!(jump.outcome, FaultOutcome::Confirmed);
         fixture.heal(jump).await;
         fixture.heal(injected).await;
         assert!(boot_ahead(fixture, 1).await.abs() < 10);
@@ -183,7 +183,7 @@ async fn each_shape(fixture: &Fixture) {
             let id = (number * 100 + id) as u64;
             let before = read_all_clocks(fixture).await;
             let injected = fixture.inject(name, shape.name, id, id + 3).await;
-            assert_eq!(injected.outcome, FaultOutcome::Took);
+            assert_eq!(injected.outcome, FaultOutcome::Confirmed);
             for (node, before) in before.iter().enumerate() {
                 if injected.nodes.contains(&fixture.cluster().name(node).to_owned()) {
                     wait_until_moved(fixture, node, before).await;
@@ -214,7 +214,7 @@ async fn on_top_of_one_another(fixture: &Fixture) {
     let skew = fixture.inject("clock-skew", "all", 2, 2).await;
     let strobe = fixture.inject("clock-strobe", "majority", 3, 3).await;
     for injected in [&jump, &skew, &strobe] {
-        assert_eq!(injected.outcome, FaultOutcome::Took);
+        assert_eq!(injected.outcome, FaultOutcome::Confirmed);
     }
     fixture.heal(skew).await;
     fixture.heal(jump).await;
@@ -259,7 +259,7 @@ async fn while_paused(fixture: &Fixture) {
     let before = read_all_clocks(fixture).await;
     let pause = fixture.inject("pause", "all", 1, 7).await;
     let jump = fixture.inject("clock-jump", "all", 2, 7).await;
-    assert_eq!(jump.outcome, FaultOutcome::Took);
+    assert_eq!(jump.outcome, FaultOutcome::Confirmed);
     for node in 0..NODES {
         assert!(!fixture.answers(node).await, "it stays paused");
     }
@@ -307,7 +307,7 @@ async fn unaffected_by_faketime(fixture: &Fixture) {
     for (spec, outcome, why) in [
         (without, FaultOutcome::Skipped, "has not loaded libfaketime"),
         (of_go, FaultOutcome::Skipped, "is written in Go"),
-        (command, FaultOutcome::Took, ""),
+        (command, FaultOutcome::Confirmed, ""),
     ] {
         cluster.set_command(node, spec);
         let kill = fixture.inject("kill", "n1", 300, 1).await;
@@ -316,7 +316,7 @@ async fn unaffected_by_faketime(fixture: &Fixture) {
         let jump = fixture.inject("clock-jump", "n1", 301, 1).await;
         assert_eq!(jump.outcome, outcome);
         assert!(jump.evidence.contains(why), "{}", jump.evidence);
-        if outcome == FaultOutcome::Took {
+        if outcome == FaultOutcome::Confirmed {
             fixture.heal(jump).await;
         }
     }

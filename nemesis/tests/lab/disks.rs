@@ -107,7 +107,7 @@ async fn power_cuts(fixture: &Fixture) {
     let injected = fixture.inject("power-cut", "all", 1, 1).await;
     assert_eq!(
         (injected.outcome, injected.nodes.len()),
-        (FaultOutcome::Took, NODES)
+        (FaultOutcome::Confirmed, NODES)
     );
     assert!(
         injected.evidence.contains(
@@ -153,7 +153,7 @@ async fn strict_power_cuts(fixture: &Fixture) {
         }
     }
     let injected = fixture.inject("strict-power-cut", "all", 902, 1).await;
-    assert_eq!(injected.outcome, FaultOutcome::Took);
+    assert_eq!(injected.outcome, FaultOutcome::Confirmed);
     assert!(injected.evidence.contains("that it had not synced"));
     let left = Vec::from_iter(
         (0..NODES).map(|node| std::fs::read(fixture.cluster().data(node).join("holes")).unwrap()),
@@ -182,7 +182,7 @@ async fn torn_writes(fixture: &Fixture) {
     };
     assert_eq!(
         (injected.outcome, injected.nodes[0].as_str()),
-        (FaultOutcome::Took, "n3")
+        (FaultOutcome::Confirmed, "n3")
     );
     let content = beneath(fixture, 2).remove("kept").unwrap();
     assert_eq!(content.len() % 512, 0, "{}: {}", content.len(), injected.evidence);
@@ -326,7 +326,7 @@ async fn slow_fsyncs(fixture: &Fixture) {
     println!("  slow fsyncs");
     for shape in ["one", "all"] {
         let injected = inject_under_load(fixture, "slow-fsync", shape, 10).await;
-        assert_eq!(injected.outcome, FaultOutcome::Took);
+        assert_eq!(injected.outcome, FaultOutcome::Confirmed);
         let begun = Instant::now();
         assert_eq!(ask(fixture, hit(fixture, &injected), "sync log").await, "done");
         assert!(
@@ -337,7 +337,7 @@ async fn slow_fsyncs(fixture: &Fixture) {
         fixture.heal(injected).await;
     }
     let injected = inject_under_load(fixture, "stuck-fsync", "one", 11).await;
-    assert_eq!(injected.outcome, FaultOutcome::Took);
+    assert_eq!(injected.outcome, FaultOutcome::Confirmed);
     let node = hit(fixture, &injected);
     let writes = writes_that_wait(fixture, node);
     assert_eq!(
@@ -363,7 +363,7 @@ async fn slow_fsyncs(fixture: &Fixture) {
     let kill = fixture.inject("kill", "all", 13, 1).await;
     assert_eq!(
         (stuck.outcome, kill.outcome),
-        (FaultOutcome::Took, FaultOutcome::Took)
+        (FaultOutcome::Confirmed, FaultOutcome::Confirmed)
     );
     fixture.heal(kill).await;
     fixture.heal(stuck).await;
@@ -382,7 +382,7 @@ async fn syncs_only(fixture: &Fixture) {
     slow_fsyncs(fixture).await;
     for id in 61..64 {
         let errors = inject_under_load(fixture, "io-errors", "one", id).await;
-        assert_eq!(errors.outcome, FaultOutcome::Took);
+        assert_eq!(errors.outcome, FaultOutcome::Confirmed);
         let node = hit(fixture, &errors);
         assert_eq!(ask(fixture, node, "write log 10 q").await, "done");
         assert!(ask(fixture, node, "sync log").await.contains("os error 5"));
@@ -414,7 +414,7 @@ async fn exit_is_expected(fixture: &Fixture, node: usize) {
 async fn refusals(fixture: &Fixture) {
     println!("  refusals");
     let full = inject_under_load(fixture, "disk-full", "one", 20).await;
-    assert_eq!(full.outcome, FaultOutcome::Took);
+    assert_eq!(full.outcome, FaultOutcome::Confirmed);
     let node = hit(fixture, &full);
     assert!(ask(fixture, node, "write log 10 q").await.contains("os error 28"));
     assert!(ask(fixture, node, "write new 10 q").await.contains("os error 28"));
@@ -425,7 +425,7 @@ async fn refusals(fixture: &Fixture) {
     let mut seen = BTreeSet::new();
     for id in 30..40 {
         let errors = inject_under_load(fixture, "io-errors", "one", id).await;
-        assert_eq!(errors.outcome, FaultOutcome::Took);
+        assert_eq!(errors.outcome, FaultOutcome::Confirmed);
         let node = hit(fixture, &errors);
         let written = ask(fixture, node, "write log 10 q").await;
         let synced = ask(fixture, node, "sync log").await;
@@ -459,7 +459,7 @@ async fn bit_rot(fixture: &Fixture) {
     for id in 50..56 {
         let before: Vec<_> = (0..NODES).map(|node| beneath(fixture, node)).collect();
         let injected = fixture.inject("bit-rot", "one", id, id).await;
-        assert_eq!(injected.outcome, FaultOutcome::Took);
+        assert_eq!(injected.outcome, FaultOutcome::Confirmed);
         let rotten = hit(fixture, &injected);
         for (node, before) in before.iter().enumerate() {
             assert_eq!(*before != beneath(fixture, node), node == rotten);

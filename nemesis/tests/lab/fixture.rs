@@ -255,7 +255,7 @@ impl Fixture {
     pub(crate) async fn heal(&self, injected: Injected) {
         let healed = injected.heal(&self.context).await.expect("something to heal");
         println!("      healed: {:?}: {}", healed.outcome, healed.evidence);
-        assert_eq!(healed.outcome, FaultOutcome::Took);
+        assert_eq!(healed.outcome, FaultOutcome::Confirmed);
     }
 
     /// Opens a connection from every node to every other, to be used across faults.

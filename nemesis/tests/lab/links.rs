@@ -85,7 +85,7 @@ pub(crate) async fn slow_consumer(fixture: &Fixture) {
         let injected = fixture.inject("slow-consumer", "all", 92, 1).await;
         assert_eq!(
             (injected.outcome, &injected.nodes),
-            (FaultOutcome::Took, &vec!["n3".into()]),
+            (FaultOutcome::Confirmed, &vec!["n3".into()]),
             "{}",
             injected.evidence
         );
@@ -241,7 +241,7 @@ async fn degrade_packets(fixture: &mut Fixture, name: &str, shape: &str, id: u64
     let length = if name == "rate" { 1_400 } else { 64 };
     let checksums: Vec<u64> = (0..NODES).map(|node| wrong_checksums(fixture, node)).collect();
     let injected = fixture.inject(name, shape, id, id).await;
-    assert_eq!(injected.outcome, FaultOutcome::Took, "{name} {shape}");
+    assert_eq!(injected.outcome, FaultOutcome::Confirmed, "{name} {shape}");
     let link = first_link(fixture, &injected);
     let said = fixture.send_tokens(&mut connections).await;
     if let Some((from, to)) = link {
@@ -292,7 +292,7 @@ async fn degrade_streams(fixture: &mut Fixture, name: &str, shape: &str, id: u64
             }
         }
     };
-    assert_eq!(injected.outcome, FaultOutcome::Took, "{name} {shape}");
+    assert_eq!(injected.outcome, FaultOutcome::Confirmed, "{name} {shape}");
     if shape == "all-clients" {
         let begun = Instant::now();
         let is_held = name == "hold";
@@ -331,7 +331,7 @@ async fn all_at_once(fixture: &Fixture) {
         injected.push((name, fixture.inject(name, "n1<>n2", id, id).await));
     }
     for (name, injected) in &injected {
-        assert_eq!(injected.outcome, FaultOutcome::Took, "{name}");
+        assert_eq!(injected.outcome, FaultOutcome::Confirmed, "{name}");
     }
     eventually_seen(fixture, 0, 1, 64, |echo| {
         ["delay", "loss", "duplicate"].iter().all(|name| echo.shows(name))
@@ -435,7 +435,7 @@ async fn fast_path(fixture: &Fixture) {
 pub(crate) async fn dynamic_partitions(fixture: &Fixture) {
     println!("  partitions that flap, or last until a snapshot");
     let flapping = fixture.inject("partition", "flapping", 3_000, 1).await;
-    assert_eq!(flapping.outcome, FaultOutcome::Took);
+    assert_eq!(flapping.outcome, FaultOutcome::Confirmed);
     let begun = Instant::now();
     let mut changes = 0;
     let mut was_cut = true;
@@ -460,7 +460,7 @@ pub(crate) async fn dynamic_partitions(fixture: &Fixture) {
     };
     *fixture.stub_observer.statuses.lock().unwrap() = vec![status_at(10, 5); NODES];
     let lagging = fixture.inject("partition", "until-snapshot", 3_001, 1).await;
-    assert_eq!(lagging.outcome, FaultOutcome::Took);
+    assert_eq!(lagging.outcome, FaultOutcome::Confirmed);
     let behind = fixture.cluster().find(&lagging.nodes[0]).unwrap();
     let mut healing = std::pin::pin!(lagging.heal(&fixture.context));
     // The cut lasts while the leader writes.
@@ -475,7 +475,7 @@ pub(crate) async fn dynamic_partitions(fixture: &Fixture) {
     fixture.stub_observer.statuses.lock().unwrap()[behind] = status_at(190, 175);
     let healed = healing.await.unwrap();
     println!("      healed: {}", healed.evidence);
-    assert_eq!(healed.outcome, FaultOutcome::Took);
+    assert_eq!(healed.outcome, FaultOutcome::Confirmed);
     assert!(
         healed
             .evidence
@@ -490,7 +490,7 @@ pub(crate) async fn refusals(fixture: &Fixture) {
     let shapes = ["isolate-leader", "halves", "one-way-out", "n1>n2+n3"];
     for (id, shape) in (3_100..).zip(shapes) {
         let injected = fixture.inject("reject", shape, id, id).await;
-        assert_eq!(injected.outcome, FaultOutcome::Took, "{shape}");
+        assert_eq!(injected.outcome, FaultOutcome::Confirmed, "{shape}");
         let (from, to) = first_link(fixture, &injected).unwrap();
         let question = format!("open {}", fixture.cluster().peer_address(to));
         let mut connection = control(fixture, from).await;

@@ -58,7 +58,7 @@ fn field(pid: i32, file: &str, name: &str) -> String {
 
 pub(crate) async fn took(fixture: &Fixture, name: &str, shape: &str, id: u64) -> Injected {
     let injected = fixture.inject(name, shape, id, id).await;
-    assert_eq!(injected.outcome, FaultOutcome::Took, "{name}:{shape}");
+    assert_eq!(injected.outcome, FaultOutcome::Confirmed, "{name}:{shape}");
     injected
 }
 
@@ -116,7 +116,7 @@ async fn stalls(fixture: &Fixture) {
     let is_traced = |node: usize| field(pids(fixture)[node], "status", "TracerPid:") != "0";
     let brief = [("longest_ms", partita_generator::settings::Value::Whole(20))];
     let stall = fixture.inject_with("stall", "n2", 900, 900, &brief).await;
-    assert_eq!(stall.outcome, FaultOutcome::Took, "{}", stall.evidence);
+    assert_eq!(stall.outcome, FaultOutcome::Confirmed, "{}", stall.evidence);
     for (id, name) in [(901, "pause"), (902, "cpu"), (903, "stop"), (904, "kill")] {
         eventually("it is traced", || is_traced(1));
         assert!(!is_traced(0));

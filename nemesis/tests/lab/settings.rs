@@ -35,7 +35,7 @@ async fn inject(
 }
 
 fn took_effect(injected: Injected, name: &str, what: &str) -> Injected {
-    assert_eq!(injected.outcome, FaultOutcome::Took, "{name}");
+    assert_eq!(injected.outcome, FaultOutcome::Confirmed, "{name}");
     assert!(injected.what.contains(what), "{}", injected.what);
     injected
 }

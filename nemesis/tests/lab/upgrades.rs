@@ -112,7 +112,7 @@ pub(crate) async fn without_downgrade(fixture: &mut Fixture) {
     assert!(other.is_disjoint(&own) && other.len() == 1, "{other:?}");
     let before = pids(fixture);
     let healed = injected.heal(&fixture.context).await.unwrap();
-    assert_eq!(healed.outcome, FaultOutcome::Took);
+    assert_eq!(healed.outcome, FaultOutcome::Confirmed);
     assert_eq!(
         healed.evidence,
         "the nodes can't go back to their own program: its files are newer now; so all keep the other one"

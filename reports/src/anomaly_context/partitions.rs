@@ -33,7 +33,7 @@ fn cuts(history: &History) -> Vec<Cut> {
     for fault in history
         .faults
         .iter()
-        .filter(|it| it.value.outcome == Some(FaultOutcome::Took))
+        .filter(|it| it.value.outcome == Some(FaultOutcome::Confirmed))
     {
         let Some(effect) = fault.value.effect.as_ref().filter(|it| !it.cut.is_empty()) else {
             continue;

@@ -205,7 +205,7 @@ impl Context<'_> {
             links => format!("{} links of {}", links.len(), self.node(self.culprit)),
         };
         let was = match fault.value.outcome {
-            Some(FaultOutcome::Took) => "was",
+            Some(FaultOutcome::Confirmed) => "was",
             _ => "may have been",
         };
         let began = format!("The fault `{}` {was} on {links} from {}", fault.f, when(fault));

@@ -109,7 +109,7 @@ fn render(run: &Report<'_>, attached: &Attachments, lines: usize) -> String {
     overview(&mut out, run, attached);
     repeat(&mut out, attached, lines / 8);
     out.push_str("## What happened\n\n");
-    let is_kept = run.clues.cause.is_some() || run.summary.facts.contains_key(SHRUNK_STEPS);
+    let is_kept = run.cause_files.cause.is_some() || run.summary.facts.contains_key(SHRUNK_STEPS);
     if attached.schedule.is_shrunk && !is_kept {
         paragraph(
             &mut out,

@@ -6,7 +6,7 @@ use std::ops::Range;
 use partita_checker::{Anomaly, Verdict};
 use partita_history::ordered_map::{REOPEN, RESTART};
 use partita_history::{FaultEvent, FaultPhase, OpId, Outcome, clock};
-use partita_stored_run::cause::{CLIENTS, Cause, Clues, Line};
+use partita_stored_run::cause::{CLIENTS, Cause, CauseFiles, Line};
 use partita_stored_run::crash_between::ends_node;
 use partita_stored_run::history_queries::{began, ended, injected};
 use partita_stored_run::hit::{Exchange, Hit, Message, What};
@@ -48,8 +48,8 @@ fn us(ns: u64) -> i64 {
 }
 
 /// When a fault struck. One on a node may first wait for a failpoint, and the node answers until it is confirmed.
-pub(super) fn struck_us(clues: &Clues, fault: &FaultEvent) -> i64 {
-    match (clues.pinned_hit(fault.value.id), words::nodes_were(fault)) {
+pub(super) fn struck_us(cause_files: &CauseFiles, fault: &FaultEvent) -> i64 {
+    match (cause_files.pinned_hit(fault.value.id), words::nodes_were(fault)) {
         (Some(hit), _) => hit.at_us,
         (None, Some(_)) => us(fault.time),
         (None, None) => us(began(fault)),
@@ -67,31 +67,32 @@ pub(crate) fn stretch(hit: &Hit) -> Range<i64> {
 
 /// When the established faults of a run began and ceased to act, in microseconds since the load began.
 pub fn moments(run: &Run, cause: &Cause) -> Vec<i64> {
-    let clues = Clues {
+    let cause_files = CauseFiles {
         cause: Some(cause.clone()),
-        ..Clues::of(run)
+        ..CauseFiles::of(run)
     };
     let faults = run.history.faults.iter();
-    let faults = faults.filter(|it| clues.passed_without(it.value.id).is_some());
-    let moments = faults.filter_map(
-        |fault| match (fault.value.phase, clues.pinned_hit(fault.value.id)) {
-            (FaultPhase::Planned, _) => None,
-            (FaultPhase::Injected, Some(hit)) => Some(hit.at_us),
-            (FaultPhase::Healed, Some(hit)) if !ends_node(fault) => Some(stretch(hit).end),
-            _ => Some(us(began(fault))),
-        },
-    );
+    let faults = faults.filter(|it| cause_files.passed_without(it.value.id).is_some());
+    let moments =
+        faults.filter_map(
+            |fault| match (fault.value.phase, cause_files.pinned_hit(fault.value.id)) {
+                (FaultPhase::Planned, _) => None,
+                (FaultPhase::Injected, Some(hit)) => Some(hit.at_us),
+                (FaultPhase::Healed, Some(hit)) if !ends_node(fault) => Some(stretch(hit).end),
+                _ => Some(us(began(fault))),
+            },
+        );
     moments.collect()
 }
 
 /// None unless the run is invalid, and is shrunk or has recorded its messages or what its faults hit.
 pub(crate) fn picture(run: &Report<'_>) -> Option<Picture> {
-    let (clues, anomaly) = (&run.clues, run.main_anomaly());
-    let is_shrunk = clues.cause.is_some();
+    let (cause_files, anomaly) = (&run.cause_files, run.main_anomaly());
+    let is_shrunk = cause_files.cause.is_some();
     let mut faults = Vec::from_iter(run.history.faults.iter().filter(|it| injected(it)));
     let mut telling = telling(run);
     let has_messages = !telling.messages.is_empty();
-    let has_faults = !faults.is_empty() && (is_shrunk || !clues.hits.is_empty());
+    let has_faults = !faults.is_empty() && (is_shrunk || !cause_files.hits.is_empty());
     if run.verdict() != Verdict::Invalid || !(has_messages || has_faults) {
         return None;
     }
@@ -103,11 +104,11 @@ pub(crate) fn picture(run: &Report<'_>) -> Option<Picture> {
     let start = telling
         .messages
         .first()
-        .map(|&at| clues.traffic[at].sent_us.saturating_mul(1_000));
+        .map(|&at| cause_files.traffic[at].sent_us.saturating_mul(1_000));
     faults.retain(|it| is_shrunk || has_hit(it) || start.is_some_and(|start| is_during(run, it, start..end)));
     faults.sort_by_key(|it| {
         (
-            clues.passed_without(it.value.id).is_none(),
+            cause_files.passed_without(it.value.id).is_none(),
             !has_hit(it),
             Reverse(it.time),
         )
@@ -135,7 +136,7 @@ pub(crate) fn picture(run: &Report<'_>) -> Option<Picture> {
             .into_iter()
             .skip(all_elections.saturating_sub(ELECTIONS_MAX)),
     );
-    let lines = clues.cause.as_ref().map_or(&[][..], |it| &it.lines);
+    let lines = cause_files.cause.as_ref().map_or(&[][..], |it| &it.lines);
     sheet.rows.extend(lines.iter().take(LINES_MAX).map(logged));
     let operations = anomaly.map_or(0, |it| sheet.operations(it, &hits));
     let rows = sheet.in_order();
@@ -149,7 +150,7 @@ pub(crate) fn picture(run: &Report<'_>) -> Option<Picture> {
             " This shows {} of the {} recorded messages, chosen by the keys, values and times of the violation. That does not prove that they \
              caused it.",
             telling.messages.len(),
-            display::thousands(clues.traffic.len() as u64)
+            display::thousands(cause_files.traffic.len() as u64)
         );
     }
     let nearest = if anomaly.is_some() {
@@ -162,7 +163,7 @@ pub(crate) fn picture(run: &Report<'_>) -> Option<Picture> {
         (ELECTIONS_MAX, all_elections, "elections", ""),
         (
             hits.len(),
-            if has_messages { 0 } else { clues.hits.len() },
+            if has_messages { 0 } else { cause_files.hits.len() },
             "threads and exchanges that were hit",
             nearest,
         ),
@@ -218,18 +219,22 @@ fn elections(run: &Report<'_>, since: u64) -> Vec<Row> {
 
 /// Those of pinned faults, if there are any. Otherwise the nearest to the anomaly's operations, and then the gravest.
 fn chosen_hits<'a>(run: &'a Report<'_>, anomaly: Option<&Anomaly>, has_messages: bool) -> Vec<&'a Hit> {
-    let clues = &run.clues;
-    let pinned = clues.cause.iter().flat_map(|it| &it.pinned);
-    let pinned = Vec::from_iter(pinned.filter_map(|&id| clues.pinned_hit(id)).take(FAULTS_MAX));
+    let cause_files = &run.cause_files;
+    let pinned = cause_files.cause.iter().flat_map(|it| &it.pinned);
+    let pinned = Vec::from_iter(
+        pinned
+            .filter_map(|&id| cause_files.pinned_hit(id))
+            .take(FAULTS_MAX),
+    );
     if !pinned.is_empty() {
         return pinned;
     }
     let ids = anomaly.map(|it| ranked(run, it, &[])).unwrap_or_default();
     let operations = Vec::from_iter(ids.iter().take(OPERATIONS_MAX).map(|&id| during(run, id)));
     let end = operations.iter().map(|it| it.end).max().unwrap_or(i64::MAX);
-    let mut hits = Vec::from_iter(&clues.hits);
+    let mut hits = Vec::from_iter(&cause_files.hits);
     // A cut hits probes and bystanders too. Where the protocol is understood, its own messages say more.
-    let is_understood = clues.traffic.iter().any(|it| it.is_of_consensus());
+    let is_understood = cause_files.traffic.iter().any(|it| it.is_of_consensus());
     hits.retain(|hit| match &hit.what {
         What::Exchange(it) if has_messages && it.client == CLIENTS => {
             let is_own = |&id: &OpId| {
@@ -251,7 +256,7 @@ fn chosen_hits<'a>(run: &'a Report<'_>, anomaly: Option<&Anomaly>, has_messages:
             What::Exchange(_) => u8::from(is_unanswered),
         };
         (
-            clues.passed_without(hit.fault).is_none(),
+            cause_files.passed_without(hit.fault).is_none(),
             hit.at_us > end,
             operations.iter().map(|it| apart(it, &own)).min(),
             Reverse((gravity, own.end.abs_diff(own.start))),
@@ -305,8 +310,8 @@ struct Sheet<'a> {
 impl Sheet<'_> {
     /// What marks a fault of a shrunk run that may not matter.
     fn doubt(&self, fault: u64) -> &'static str {
-        let clues = &self.run.clues;
-        match clues.cause.is_some() && clues.passed_without(fault).is_none() {
+        let cause_files = &self.run.cause_files;
+        match cause_files.cause.is_some() && cause_files.passed_without(fault).is_none() {
             true => " (not shown to matter)",
             false => "",
         }
@@ -314,7 +319,7 @@ impl Sheet<'_> {
 
     fn fault(&mut self, fault: &FaultEvent) {
         let (run, id, nodes) = (self.run, fault.value.id, &fault.value.nodes);
-        let (pinned, at_us) = (run.clues.pinned_hit(id), struck_us(&run.clues, fault));
+        let (pinned, at_us) = (run.cause_files.pinned_hit(id), struck_us(&run.cause_files, fault));
         if fault.f == fault_names::STALL {
             let text = format!(
                 "from here on, {} now and then{}",

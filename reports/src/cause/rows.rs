@@ -89,7 +89,7 @@ pub(super) fn of_messages(run: &Report<'_>, telling: &Telling, end_us: u64) -> V
         it.text(|entry| own.is_none_or(|index| entry.index == index))
     };
     let (mut rows, mut broadcasts) = (Vec::new(), Vec::<Vec<&Message>>::new());
-    for it in telling.messages.iter().map(|&at| &run.clues.traffic[at]) {
+    for it in telling.messages.iter().map(|&at| &run.cause_files.traffic[at]) {
         let is_copy = |other: &&Message| {
             (other.from, &other.word, &other.label, &other.entries)
                 == (it.from, &it.word, &it.label, &it.entries)

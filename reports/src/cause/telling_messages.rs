@@ -39,7 +39,7 @@ pub(crate) fn telling(run: &Report<'_>) -> Telling {
     };
     let write = anomaly.and_then(|it| run.history.get(missed(&run.history, it)?));
     let is_earlier = |(_, it): &Found<'_>| it.is_of_consensus() && it.sent_us <= *during(&culprit).end();
-    let all = Vec::from_iter(run.clues.traffic.iter().enumerate().filter(is_earlier));
+    let all = Vec::from_iter(run.cause_files.traffic.iter().enumerate().filter(is_earlier));
     let peers = run.summary.nodes.len().saturating_sub(1).min(PEERS_MAX);
 
     let entry = write.as_ref().and_then(|it| entry_of(&all, it));
@@ -82,9 +82,9 @@ pub(super) fn of_hit(run: &Report<'_>, hit: &Hit) -> Option<usize> {
         (client, server)
     };
     let at_us = u64::try_from(hit.at_us).ok()?;
-    let sent = run.clues.traffic.partition_point(|it| it.sent_us <= at_us);
+    let sent = run.cause_files.traffic.partition_point(|it| it.sent_us <= at_us);
     // A fault meets a message when that is due, which is soon after its sending.
-    let recent = (0..sent).rev().map(|at| (at, &run.clues.traffic[at]));
+    let recent = (0..sent).rev().map(|at| (at, &run.cause_files.traffic[at]));
     let found = recent
         .take_while(|(_, it)| it.sent_us.abs_diff(at_us) < DUE_US)
         .find(|(_, it)| {

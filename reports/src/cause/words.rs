@@ -1,7 +1,7 @@
 //! One fault, or one thing that it hit, as a clause.
 
 use partita_history::{FaultEvent, FaultOutcome, clock};
-use partita_stored_run::cause::{CLIENTS, Clues};
+use partita_stored_run::cause::{CLIENTS, CauseFiles};
 use partita_stored_run::hit::{Exchange, Message, Stall, What};
 use partita_stored_run::timeline::leads;
 use partita_stored_run::traffic::{self, DUE_US, Fate};
@@ -14,11 +14,11 @@ const QUOTE_MAX: usize = 110;
 const LATE_US: u64 = 10_000;
 
 /// A fault in terms of its event, if it has just one.
-pub(super) fn with_event(clues: &Clues, injected: &FaultEvent) -> String {
+pub(super) fn with_event(cause_files: &CauseFiles, injected: &FaultEvent) -> String {
     let id = injected.value.id;
-    let is_pinned = clues.pinned_hit(id).is_some();
-    match clues.only_hit(id).map(|it| &it.what) {
-        None => in_one_function(clues, id).unwrap_or_else(|| fault(injected)),
+    let is_pinned = cause_files.pinned_hit(id).is_some();
+    match cause_files.only_hit(id).map(|it| &it.what) {
+        None => in_one_function(cause_files, id).unwrap_or_else(|| fault(injected)),
         Some(What::Stall(it)) if is_pinned => stall(it),
         Some(What::Stall(it)) => format!("{}, and {}", fault(injected), stall(it)),
         Some(What::Exchange(it)) if is_pinned && nodes_were(injected).is_none() => {
@@ -29,8 +29,8 @@ pub(super) fn with_event(clues: &Clues, injected: &FaultEvent) -> String {
 }
 
 /// All stalls of a fault, if they were in the same function.
-fn in_one_function(clues: &Clues, id: u64) -> Option<String> {
-    let stalls = Vec::from_iter(clues.hits.iter().filter_map(|hit| match &hit.what {
+fn in_one_function(cause_files: &CauseFiles, id: u64) -> Option<String> {
+    let stalls = Vec::from_iter(cause_files.hits.iter().filter_map(|hit| match &hit.what {
         What::Stall(it) if hit.fault == id => Some(it),
         _ => None,
     }));
@@ -60,7 +60,7 @@ pub(super) fn nodes_were(fault: &FaultEvent) -> Option<&str> {
 pub(super) fn fault(fault: &FaultEvent) -> String {
     let value = &fault.value;
     let is_leader = |node: &String| value.roles.get(node).is_some_and(|role| leads(role));
-    let is_sure = value.outcome == Some(FaultOutcome::Took);
+    let is_sure = value.outcome == Some(FaultOutcome::Confirmed);
     let Some(were) = nodes_were(fault) else {
         let verb = if is_sure {
             "there was"

@@ -17,7 +17,7 @@ fn fault(f: &str, nodes: &[&str], links: &[&str], from: u64, to: u64) -> [FaultE
         value: FaultValue {
             id: from,
             phase,
-            outcome: Some(FaultOutcome::Took),
+            outcome: Some(FaultOutcome::Confirmed),
             what: String::new(),
             started: at * MS,
             nodes: nodes.iter().map(|&node| node.into()).collect(),

@@ -7,7 +7,7 @@ use partita_stored_run::{FaultCount, Outcomes, Promise, RunFile, STACK, Standing
 
 use super::{LABEL, Sheet, foot, verdict_line};
 use crate::anomaly_context;
-use crate::cause::standing::standing;
+use crate::cause::confidence::cause_confidence;
 use crate::display::{self, thousands};
 use crate::headline::{self, Headline};
 use crate::missing_failover::failover_note;
@@ -224,7 +224,7 @@ fn blocks(run: &Report<'_>, remarks: &[(&str, &String)], width: usize) -> Vec<Bl
     let (summary, is_invalid) = (&run.summary, run.verdict() == Verdict::Invalid);
     // Without a violation, the remarks are all that the user can act on.
     let of_remark = if is_invalid { 4 } else { 9 };
-    let standing = standing(run).unwrap_or_default();
+    let cause_confidence = cause_confidence(run).unwrap_or_default();
     let anomaly = run.anomalies().next();
     let mut work = work(run).map(|(label, text)| Block::prose(Facts, label, &text, 3));
     // How much was done is always said.
@@ -248,7 +248,7 @@ fn blocks(run: &Report<'_>, remarks: &[(&str, &String)], width: usize) -> Vec<Bl
         let (title, unsaid) = (headline::title(it), it.unsaid().unwrap_or_default());
         Block::prose(Story, "", &format!("{title}. {unsaid} {}", it.story), 6)
     }));
-    all.push(Block::prose(Remarks, "", &standing, 4));
+    all.push(Block::prose(Remarks, "", &cause_confidence, 4));
     all.extend(
         run.notes_with(None)
             .iter()

@@ -72,7 +72,7 @@ pub(super) struct Drawing {
     revisions: Option<RevisionChart>,
     /// For a test case of SQL transactions: what is drawn in place of the operations.
     #[serde(skip_serializing_if = "Option::is_none")]
-    sessions: Option<partita_checker::findings::SqlLife>,
+    sessions: Option<partita_checker::findings::SqlTestCase>,
     partials: Vec<Attempt>,
     /// How many operations of the counterexample are not drawn.
     core_left_out: usize,

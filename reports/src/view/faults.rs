@@ -3,7 +3,7 @@
 use partita_history::Injection;
 use partita_history::fault_span::Between;
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, clock};
-use partita_stored_run::cause::Clues;
+use partita_stored_run::cause::CauseFiles;
 use partita_stored_run::crash_between::ends_node;
 use partita_stored_run::history_queries::injected;
 use serde::Serialize;
@@ -61,7 +61,7 @@ impl Band {
 }
 
 /// The spans of all injected faults, by their beginnings. One that was never healed lasts to the end of the run.
-pub(super) fn bands(history: &History, clues: &Clues, end_ns: u64) -> Vec<Band> {
+pub(super) fn bands(history: &History, cause_files: &CauseFiles, end_ns: u64) -> Vec<Band> {
     let evidence = |it: &FaultEvent| display::clip(&it.value.evidence, EVIDENCE_CHARS_MAX);
     let mut bands = Vec::new();
     for Injection { event: fault, healed } in Injection::all(&history.faults).take(ROWS_MAX) {
@@ -86,7 +86,7 @@ pub(super) fn bands(history: &History, clues: &Clues, end_ns: u64) -> Vec<Band> 
                 healed_evidence: healed.map(evidence).unwrap_or_default(),
             };
             // A pinned fault does nothing while it waits for its event.
-            if let Some(us) = clues.pinned_hit(fault.value.id).map(stretch) {
+            if let Some(us) = cause_files.pinned_hit(fault.value.id).map(stretch) {
                 [band.from, band.certain] = [us.start as f64 / 1e6; 2];
                 if !ends_node(fault) {
                     [band.to, band.gone] = [us.end as f64 / 1e6; 2];
@@ -138,7 +138,7 @@ pub(super) fn lines(history: &History) -> Vec<(f64, String)> {
 fn outcome(fault: &FaultEvent) -> &'static str {
     match (fault.value.phase, fault.value.outcome) {
         (FaultPhase::Planned, _) => "",
-        (_, Some(FaultOutcome::Took)) => "confirmed",
+        (_, Some(FaultOutcome::Confirmed)) => "confirmed",
         (_, Some(FaultOutcome::Skipped)) => "skipped",
         (_, Some(FaultOutcome::Uncertain) | None) => "unconfirmed",
     }

@@ -248,7 +248,7 @@ fn faults(run: &Run, node: usize) -> impl Iterator<Item = Line> {
 
 /// The `most` longest stalls, as log lines at their beginnings.
 fn stalls(run: &Report<'_>, node: usize, most: usize) -> Vec<Line> {
-    let mut stalls = Vec::from_iter(run.clues.hits.iter().filter_map(|hit| match &hit.what {
+    let mut stalls = Vec::from_iter(run.cause_files.hits.iter().filter_map(|hit| match &hit.what {
         What::Stall(stall) => Some((hit.at_us, stall)),
         What::Exchange(_) => None,
     }));

@@ -43,11 +43,11 @@ pub(super) fn message_lines(run: &Report<'_>, moment_ns: Option<u64>) -> Message
     let drawn: Vec<Message>;
     let (lanes, all) = match &run.messages {
         _ if run.summary.time_zero_us.is_none() => return MessageLines::default(),
-        Some(diagram) if run.clues.traffic.is_empty() => {
+        Some(diagram) if run.cause_files.traffic.is_empty() => {
             drawn = diagram.arrows.iter().map(Message::of).collect();
             (&diagram.lanes, &drawn)
         }
-        _ => (&run.summary.nodes, &run.clues.traffic),
+        _ => (&run.summary.nodes, &run.cause_files.traffic),
     };
     let culprits = run.anomalies().filter_map(|(_, it)| run.history.get(it.culprit));
     let moments = culprits

@@ -30,8 +30,8 @@ pub(crate) use anomaly_operations::core;
 use partita_stored_run::{LEAK, Outcomes, Run, SHRUNK_STEPS, history_queries, shown_group};
 
 use crate::anomaly_context;
+use crate::cause::confidence::cause_confidence;
 use crate::cause::picture::{Picture, picture};
-use crate::cause::standing::standing;
 use crate::columns::{self, Columns};
 use crate::display;
 use crate::headline::Headline;
@@ -66,7 +66,7 @@ pub(crate) struct Page<'a> {
     gaps: Vec<String>,
     /// How far the cause is established.
     #[serde(skip_serializing_if = "Option::is_none")]
-    standing: Option<String>,
+    cause_confidence: Option<String>,
     /// The folder of the shrunk run.
     #[serde(skip_serializing_if = "Option::is_none")]
     shrunk: Option<&'a str>,
@@ -130,7 +130,7 @@ pub(crate) struct Contents<'a> {
 /// Makes the page's data.
 pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
     let summary = &run.summary;
-    let bands = faults::bands(&run.history, &run.clues, metrics_over_time::end_ns(run));
+    let bands = faults::bands(&run.history, &run.cause_files, metrics_over_time::end_ns(run));
     let Columns {
         meta: history,
         text: operations,
@@ -159,8 +159,8 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
             .filter(|_| run.verdict() == Verdict::Valid))
         .map(|it| run.sentence(it.reason))
         .collect(),
-        standing: standing(run),
-        shrunk: run.clues.shrunk.as_deref(),
+        cause_confidence: cause_confidence(run),
+        shrunk: run.cause_files.shrunk.as_deref(),
         picture: picture(run),
         steps: summary.facts.get(SHRUNK_STEPS),
         why: why(run),

@@ -18,7 +18,7 @@ pub(crate) fn figure(diagram: &Diagram, run: &Report<'_>) -> String {
 }
 
 pub(super) fn is_drawn_by_script(run: &Report<'_>) -> bool {
-    !run.clues.traffic.is_empty() && run.summary.time_zero_us.is_some()
+    !run.cause_files.traffic.is_empty() && run.summary.time_zero_us.is_some()
 }
 
 /// The roles that the nodes reported: messages recorded in a real run come without states.

@@ -81,7 +81,7 @@ fn the_headline_names_only_established_faults_and_a_stall_has_its_true_time() {
     );
     assert_has(&page["headline"], &format!("Cause: {held}."));
     assert_has(
-        &page["standing"],
+        &page["cause_confidence"],
         "passed in 3 runs. Whether the other fault matters is not established.",
     );
     // The kill began earlier.
@@ -142,12 +142,12 @@ fn an_exchange_is_told_by_what_became_of_it() {
 #[test]
 fn other_runs_claim_no_cause() {
     assert_has(
-        &page(&run_with(&[], &[], None))["standing"],
+        &page(&run_with(&[], &[], None))["cause_confidence"],
         "no fault was injected",
     );
     let kill = [("kill", "killed")];
     assert_has(
-        &page(&run_with(&kill, &[], Some(json!({}))))["standing"],
+        &page(&run_with(&kill, &[], Some(json!({}))))["cause_confidence"],
         "has no passing run",
     );
     assert_has(
@@ -184,7 +184,7 @@ fn other_runs_claim_no_cause() {
         ("seed = 1", "case-1/report.html"),
     ] {
         fs::write(run.directory.join(cause::SMALL_PLAN), plan).unwrap();
-        assert_has(&page(&run)["standing"], told);
+        assert_has(&page(&run)["cause_confidence"], told);
     }
 }
 

@@ -28,7 +28,7 @@ fn a_run_of_an_older_build_shows_what_it_showed_then() {
     assert_eq!(leaders["exact"], false, "the clock of n4 jumped");
     assert_eq!(page["logs"]["aligned"], true);
     assert_eq!(
-        page["standing"],
+        page["cause_confidence"],
         "The cause is not established. `partita shrink` finds out which faults of this run matter.\nCircumstances: n1 was cut \
          off and still answered as leader."
     );

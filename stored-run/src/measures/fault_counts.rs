@@ -43,9 +43,9 @@ pub fn count_faults<T: From<FaultTally>>(events: &[FaultEvent]) -> BTreeMap<Stri
                 tally.planned += 1;
                 continue;
             }
-            (FaultPhase::Injected, Some(FaultOutcome::Took)) => |effects| &mut effects.confirmed,
+            (FaultPhase::Injected, Some(FaultOutcome::Confirmed)) => |effects| &mut effects.confirmed,
             (FaultPhase::Injected, _) => |effects| &mut effects.uncertain,
-            (FaultPhase::Healed, Some(FaultOutcome::Took)) => |effects| &mut effects.healed,
+            (FaultPhase::Healed, Some(FaultOutcome::Confirmed)) => |effects| &mut effects.healed,
             (FaultPhase::Healed, _) => continue,
         };
         match value.outcome {

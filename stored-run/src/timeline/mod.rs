@@ -236,7 +236,7 @@ pub fn with_pauses(samples: &[Metric], faults: &[FaultEvent]) -> Vec<Metric> {
 pub fn is_pause(fault: &FaultEvent) -> bool {
     PAUSES.contains(&fault.f.as_str())
         && fault.value.phase == FaultPhase::Injected
-        && fault.value.outcome == Some(FaultOutcome::Took)
+        && fault.value.outcome == Some(FaultOutcome::Confirmed)
 }
 
 #[cfg(test)]

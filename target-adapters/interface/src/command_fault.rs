@@ -21,5 +21,5 @@ pub struct FaultCommands {
     /// Exits with 0 if and only if the fault is active.
     pub probe: Vec<String>,
     /// The directory and environment of the commands.
-    pub surroundings: ProcessEnv,
+    pub process_env: ProcessEnv,
 }

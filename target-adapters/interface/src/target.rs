@@ -96,7 +96,7 @@ pub trait Target: Send + Sync {
     ) -> Vec<String>;
 
     /// The folder and environment in which the command of a node runs.
-    fn surroundings(&self, cluster: &[Node], node: &Node, data: &Path) -> ProcessEnv {
+    fn process_env(&self, cluster: &[Node], node: &Node, data: &Path) -> ProcessEnv {
         let _ = (cluster, node, data);
         ProcessEnv::default()
     }
@@ -145,7 +145,7 @@ pub trait Target: Send + Sync {
     ///
     /// # Errors
     /// When it is not done yet, or may not be.
-    fn found<'a>(
+    fn initialize<'a>(
         &'a self,
         cluster: &'a [Node],
         source: Option<IpAddr>,

@@ -24,12 +24,12 @@ impl DefinedTarget {
         node: &Node,
     ) -> (Vec<String>, ProcessEnv) {
         let spec = self.command_spec(command, cluster, node);
-        let surroundings = ProcessEnv {
+        let process_env = ProcessEnv {
             directory: Some(spec.folder),
             environment: spec.environment,
             ..ProcessEnv::default()
         };
-        (spec.words, surroundings)
+        (spec.words, process_env)
     }
 }
 
@@ -62,10 +62,10 @@ mod tests {
         let cluster = crate::tests::cluster();
         let with = target("diagnostics = '/bin/dump {address} {data}/db'").unwrap();
         with.attach(&cluster[1], Path::new("/runs/1/n2"));
-        let (words, surroundings) = with.facts().diagnostics.unwrap().expanded(&cluster, &cluster[1]);
+        let (words, process_env) = with.facts().diagnostics.unwrap().expanded(&cluster, &cluster[1]);
         assert_eq!(words, ["/bin/dump", "10.0.0.2:8000", "/runs/1/n2/db"]);
-        assert_eq!(surroundings.directory.as_deref(), Some(Path::new("/home/me")));
-        assert_eq!(surroundings.environment["NODE"], "n2");
+        assert_eq!(process_env.directory.as_deref(), Some(Path::new("/home/me")));
+        assert_eq!(process_env.environment["NODE"], "n2");
 
         assert!(target("").unwrap().facts().diagnostics.is_none());
         let wrong = target("diagnostics = 'dump {adress}'").unwrap_err();

@@ -118,12 +118,12 @@ impl Definition {
     pub(super) fn version_command(&self) -> Option<(Vec<String>, ProcessEnv)> {
         let known = |word: &Template| word.try_fill(|name| self.placeholders.of_definition(name));
         let words = self.version.as_ref()?.iter().filter_map(known).collect();
-        let surroundings = ProcessEnv {
+        let process_env = ProcessEnv {
             directory: Some(PathBuf::from(&self.placeholders.folder)),
             environment: self.search_path(),
             ..ProcessEnv::default()
         };
-        Some((self.resolve_program(words), surroundings))
+        Some((self.resolve_program(words), process_env))
     }
 
     /// The `setup` of these nodes, if neither it nor their environment refers to a node or a cluster.

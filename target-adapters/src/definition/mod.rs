@@ -375,7 +375,7 @@ impl Target for DefinedTarget {
             inject: inject.words,
             heal: heal.words,
             probe: probe.words,
-            surroundings: ProcessEnv {
+            process_env: ProcessEnv {
                 directory: Some(probe.folder),
                 environment: probe.environment,
                 ..ProcessEnv::default()
@@ -424,13 +424,13 @@ impl Target for DefinedTarget {
         self.as_user(self.role_spec(index(cluster, node)), words)
     }
 
-    fn surroundings(&self, cluster: &[Node], node: &Node, data: &Path) -> ProcessEnv {
+    fn process_env(&self, cluster: &[Node], node: &Node, data: &Path) -> ProcessEnv {
         self.attach(node, data);
         let CommandSpec {
             environment, folder, ..
         } = self.command_spec(&[], cluster, node);
         let mut all = match self.shipped_role(index(cluster, node)) {
-            Some(role) => role.target.surroundings(role.cluster(cluster), node, data),
+            Some(role) => role.target.process_env(role.cluster(cluster), node, data),
             None => ProcessEnv {
                 directory: Some(match &self.definition.directory {
                     Some(own) => folder.join(self.text(own, cluster, node)),
@@ -451,7 +451,7 @@ impl Target for DefinedTarget {
         all
     }
 
-    fn found<'a>(
+    fn initialize<'a>(
         &'a self,
         cluster: &'a [Node],
         source: Option<IpAddr>,

@@ -145,7 +145,9 @@ impl ShippedRole {
         timeout: Duration,
     ) -> Result<(), String> {
         if self.program.get().is_some() && !self.is_formed.load(Relaxed) {
-            self.target.found(self.cluster(whole), source, timeout).await?;
+            self.target
+                .initialize(self.cluster(whole), source, timeout)
+                .await?;
             self.is_formed.store(true, Relaxed);
         }
         Ok(())

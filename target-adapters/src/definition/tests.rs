@@ -200,10 +200,7 @@ fn a_first_node_that_joins_again_does_not_bootstrap_again() {
         let (node, data) = (&cluster[0], folder.path());
         target.command(&program, &Options::default(), &cluster, node, data, start);
         target.prepare(&cluster, node, data).unwrap();
-        assert_eq!(
-            target.surroundings(&cluster, node, data).environment["MODE"],
-            mode
-        );
+        assert_eq!(target.process_env(&cluster, node, data).environment["MODE"], mode);
         assert_eq!(std::fs::read_to_string(data.join("mode")).unwrap(), mode);
     }
 }

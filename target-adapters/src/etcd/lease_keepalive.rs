@@ -204,7 +204,7 @@ mod tests {
             let arguments: Vec<&str> = command[1..].iter().map(String::as_str).collect();
             let process = Some(Process::start(etcd, &arguments, data.path()));
             let deadline = Instant::now() + partita_skip::wait_limit();
-            while let Err(why) = target.found(&cluster, None, Duration::from_secs(2)).await {
+            while let Err(why) = target.initialize(&cluster, None, Duration::from_secs(2)).await {
                 assert!(Instant::now() < deadline, "{why}");
                 tokio::time::sleep(POLL_INTERVAL).await;
             }

@@ -199,7 +199,7 @@ mod tests {
             value: FaultValue {
                 id: 1,
                 phase: FaultPhase::Injected,
-                outcome: Some(FaultOutcome::Took),
+                outcome: Some(FaultOutcome::Confirmed),
                 what: "isolate the leader".into(),
                 started: 8,
                 nodes: vec!["n1".into()],

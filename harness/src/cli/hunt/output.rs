@@ -137,7 +137,7 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
         "reached": summary.session.reached,
         "outages_ms": summary.session.outages,
         "warnings": corpus.warnings,
-        "strategies": BTreeMap::from_iter(corpus.effort.rota.accounts().map(|(name, it)| {
+        "strategies": BTreeMap::from_iter(corpus.effort.strategies.accounts().map(|(name, it)| {
             (name, json!({"episodes": it.runs, "ms": it.ms, "violated": it.violated}))
         })),
         "jobs": summary.session.most_running,

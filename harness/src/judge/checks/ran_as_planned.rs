@@ -25,13 +25,13 @@ pub(super) fn check(
     let events = history.faults.iter().map(|event| &event.value);
     let begun: BTreeSet<u64> = events.clone().map(|value| value.id).collect();
     let effective: BTreeSet<u64> = events
-        .filter(|value| value.phase == FaultPhase::Injected && value.outcome == Some(FaultOutcome::Took))
+        .filter(|value| value.phase == FaultPhase::Injected && value.outcome == Some(FaultOutcome::Confirmed))
         .map(|value| value.id)
         .collect();
 
     let took = |name: &String| {
         let mut events = history.faults.iter().filter(|event| event.f == *name);
-        events.any(|event| event.value.outcome == Some(FaultOutcome::Took))
+        events.any(|event| event.value.outcome == Some(FaultOutcome::Confirmed))
     };
     missing.extend(
         (expected.of_test_cases.iter())

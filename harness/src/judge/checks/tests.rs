@@ -125,7 +125,7 @@ fn a_fault_that_is_required_must_itself_take_effect() {
         for (planned, outcome) in plan
             .faults
             .iter()
-            .zip([FaultOutcome::Took, FaultOutcome::Skipped])
+            .zip([FaultOutcome::Confirmed, FaultOutcome::Skipped])
         {
             history.push(injected(planned, outcome)).unwrap();
         }
@@ -170,7 +170,7 @@ fn every_kind_of_fault_that_was_asked_for_and_never_took_is_missed() {
             let outcome = if planned.fault == but {
                 outcome
             } else {
-                FaultOutcome::Took
+                FaultOutcome::Confirmed
             };
             history.push(injected(planned, outcome)).unwrap();
         }

@@ -31,7 +31,7 @@ pub(super) fn check(
     }
     let event = last
         .into_values()
-        .find(|it| it.value.outcome != Some(FaultOutcome::Took))?;
+        .find(|it| it.value.outcome != Some(FaultOutcome::Confirmed))?;
     let (at, seen) = (clock(event.value.started, 1), printable(&event.value.evidence));
     Some(CheckOutcome::Undecided(format!(
         "the healing of `{}` at {at} was not confirmed ({seen})",

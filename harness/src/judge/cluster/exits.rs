@@ -62,7 +62,7 @@ fn last_fault(history: &History, node: &String, during: RangeInclusive<u64>) -> 
         is_its.then_some((fault, it.healed, were))
     })?;
     // A restart that failed may have been crashed again, and only its record says where.
-    let healed = healed.filter(|it| it.value.outcome != Some(FaultOutcome::Took));
+    let healed = healed.filter(|it| it.value.outcome != Some(FaultOutcome::Confirmed));
     let then = healed.map_or(String::new(), |it| {
         format!(", and then: {}", printable(&it.value.evidence))
     });

@@ -94,7 +94,7 @@ pub(super) struct ChildRuns<'a> {
     budget: TimeBudget,
     lasting_error: Option<String>,
     /// Whether the search waits only briefly for work that stands still.
-    pub(super) is_impatient: bool,
+    pub(super) has_short_waits: bool,
     /// The runs that have passed all their checks, each with its plan.
     passes: RefCell<Vec<(Plan, PathBuf)>>,
     /// The plans of the others.
@@ -124,7 +124,7 @@ impl<'a> ChildRuns<'a> {
             } else {
                 options.jobs
             },
-            is_impatient: false,
+            has_short_waits: false,
             passes: RefCell::default(),
             doubted: RefCell::default(),
             budget: TimeBudget::new(options.time),
@@ -149,13 +149,13 @@ impl<'a> ChildRuns<'a> {
         &self,
         plans: &[&Plan],
         purpose: Purpose,
-        is_impatient: bool,
+        has_short_waits: bool,
     ) -> Vec<Result<FinishedRun, Box<Tried>>> {
         let end = match purpose {
             Purpose::Repeat => self.budget.for_counting(),
             Purpose::Move => self.budget.end_of_move(),
             // The last run has the whole wait.
-            Purpose::Search if is_impatient => self.budget.total / 2,
+            Purpose::Search if has_short_waits => self.budget.total / 2,
             Purpose::Search => self
                 .budget
                 .end_of_search(self.options.final_runs.div_ceil(self.jobs as u64) + CONTROLS),
@@ -176,7 +176,7 @@ impl<'a> ChildRuns<'a> {
             no_report: true,
             // A call that virtual time refuses must not stand in for the bug.
             is_confirmed: purpose != Purpose::Move,
-            is_impatient,
+            has_short_waits,
             lasting_error: self.lasting_error.clone(),
             ..Job::default()
         };
@@ -198,7 +198,7 @@ impl<'a> ChildRuns<'a> {
         };
         let results = jobs::map(plans.len(), plans.iter().copied().enumerate(), run);
         // The next runs may be in real time again, or need no long wait.
-        if purpose != Purpose::Move && !(self.is_impatient && purpose == Purpose::Confirm) {
+        if purpose != Purpose::Move && !(self.has_short_waits && purpose == Purpose::Confirm) {
             self.budget.record(load, began.elapsed());
         }
         let outcomes = results.into_iter().map(|result| match result {
@@ -230,7 +230,7 @@ impl<'a> ChildRuns<'a> {
             )
         };
         // The search has made most of them.
-        for round in 0..if self.is_impatient { 1 } else { CONTROLS } {
+        for round in 0..if self.has_short_waits { 1 } else { CONTROLS } {
             let lacking = without.iter().filter(|it| passes(&it.1).len() as u64 == round);
             for batch in
                 Vec::from_iter(lacking.filter_map(|it| with_seed(&it.1, round << 4))).chunks(self.jobs)
@@ -246,7 +246,7 @@ impl<'a> ChildRuns<'a> {
             .collect()
     }
 
-    fn note(&self, plan: &Plan, outcome: &FinishedRun, is_impatient: bool) {
+    fn note(&self, plan: &Plan, outcome: &FinishedRun, has_short_waits: bool) {
         // Without one fault, the event of another may never come. The run is then not exercised, but its checks are.
         let may_miss = plan
             .faults
@@ -257,7 +257,7 @@ impl<'a> ChildRuns<'a> {
         if outcome.verdict >= Verdict::Unknown {
             self.doubted
                 .borrow_mut()
-                .extend((!is_impatient).then(|| plan.clone()));
+                .extend((!has_short_waits).then(|| plan.clone()));
         } else if outcome.verdict == Verdict::Valid || may_miss && are_valid() {
             self.passes
                 .borrow_mut()
@@ -272,12 +272,12 @@ impl Runner for ChildRuns<'_> {
     }
 
     fn run(&self, plans: &[&Plan], purpose: Purpose) -> Vec<Tried> {
-        let is_impatient = self.is_impatient
+        let has_short_waits = self.has_short_waits
             && matches!(purpose, Purpose::Move | Purpose::Search)
             && plans.iter().all(|it| it.virtual_time);
-        let outcomes = self.outcomes(plans, purpose, is_impatient);
+        let outcomes = self.outcomes(plans, purpose, has_short_waits);
         let tried = outcomes.into_iter().zip(plans).map(|(outcome, plan)| {
-            let run = match outcome.inspect(|it| self.note(plan, it, is_impatient)) {
+            let run = match outcome.inspect(|it| self.note(plan, it, has_short_waits)) {
                 Err(tried) => return *tried,
                 Ok(outcome) if outcome.verdict != Verdict::Invalid => return Tried::Passes,
                 Ok(outcome) => outcome.run_dir,
@@ -289,11 +289,11 @@ impl Runner for ChildRuns<'_> {
             });
             match seen {
                 Ok(Some(sighting)) => Tried::Fails(Sighting {
-                    is_impatient,
+                    has_short_waits,
                     ..sighting
                 }),
                 // It may have been only late.
-                Ok(None) if is_impatient => Tried::Passes,
+                Ok(None) if has_short_waits => Tried::Passes,
                 Ok(None) => Tried::FailsOtherwise(run),
                 Err(error) => Tried::Broke(format!("{error:#}")),
             }
@@ -311,12 +311,12 @@ impl Runner for ChildRuns<'_> {
     fn keep_run(&self, Failing { plan, sighting, .. }: &Failing) -> Option<PathBuf> {
         let original = &self.options.original;
         let folder = original.join(self.options.small_run);
-        if sighting.run == *original || sighting.is_impatient {
+        if sighting.run == *original || sighting.has_short_waits {
             return None;
         }
         // The original may be read-only. Its own report then stands in.
         let report = small_run::keep(&sighting.run, plan, &folder, &self.controls(plan)).ok()?;
-        if plan.virtual_time && plan.faults.iter().any(is_pinned) && !self.is_impatient {
+        if plan.virtual_time && plan.faults.iter().any(is_pinned) && !self.has_short_waits {
             // The search has tried the nearest seeds, and has chosen among them.
             let plans = Vec::from_iter((1..=OTHER_SEEDS).filter_map(|more| with_seed(plan, more << 8)));
             let mut rate = Tally::default();

@@ -122,12 +122,17 @@ pub(crate) fn shrink_to(
         signature,
     );
     let mut runner = ChildRuns::new(options, signature, plan);
-    runner.is_impatient = violations.has_waited(plan) && (plan.virtual_time || !in_virtual_time.is_empty());
+    runner.has_short_waits =
+        violations.has_waited(plan) && (plan.virtual_time || !in_virtual_time.is_empty());
     report(Progress::Begins(options.time));
     runner.keep(plan, Tally::default())?;
     let mut trials = Trials::new(plan.clone(), sighting, options.tries, &runner, report);
     // One more such wait could take all the time.
-    let repeats = trials.repeat_original(if runner.is_impatient { 0 } else { options.repeats });
+    let repeats = trials.repeat_original(if runner.has_short_waits {
+        0
+    } else {
+        options.repeats
+    });
     if repeats.runs > 0 {
         ChildRuns::record_rate(run, "original", repeats);
         trials.tries = (EXPECTED_HITS * repeats.runs)

@@ -31,7 +31,7 @@ pub(super) struct Sighting {
     /// The keys and arguments of the violation's operations, as a request might spell them.
     pub(super) data: BTreeSet<String>,
     /// Whether its run has waited too briefly to tell work that is stuck from work that is late.
-    pub(super) is_impatient: bool,
+    pub(super) has_short_waits: bool,
     /// The violation in words.
     pub(super) story: String,
     /// The names of the violations with its signature, its own first.

@@ -513,7 +513,7 @@ impl<'a> Trials<'a> {
             let Tally { hits, runs } = self.best.again;
             let is_doubtful = last.hits == 0 && last.runs >= PASSES_MAX;
             // In virtual time one failure is proof, unless the nodes have just shown that they don't repeat.
-            if hits > 0 && !is_doubtful || is_exact && runs == 0 && !self.best.sighting.is_impatient {
+            if hits > 0 && !is_doubtful || is_exact && runs == 0 && !self.best.sighting.has_short_waits {
                 return Some(self.best.clone());
             }
             is_exact = false;

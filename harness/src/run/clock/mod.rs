@@ -41,7 +41,7 @@ pub(crate) enum RunClock {
 
 /// The parts of a run that its clock works with.
 #[derive(Clone, Copy)]
-pub(crate) struct Surroundings<'a> {
+pub(crate) struct ClockContext<'a> {
     pub(crate) plan: &'a Plan,
     pub(crate) directory: &'a Path,
     pub(crate) sandbox: &'a Sandbox,
@@ -83,7 +83,7 @@ impl RunClock {
     }
 
     /// The network, as the summary describes it.
-    pub(crate) fn network(&self, run: Surroundings<'_>) -> String {
+    pub(crate) fn network(&self, run: ClockContext<'_>) -> String {
         let why = match self {
             RunClock::Supervisor | RunClock::Controller(_) => {
                 return "virtual: Partita carries TCP and UDP in virtual time".to_owned();
@@ -100,7 +100,7 @@ impl RunClock {
     /// Brings up the `real` hosts and network, or the clock's own. `programs` are that of the nodes, and ours.
     pub(crate) async fn connect(
         &self,
-        run: Surroundings<'_>,
+        run: ClockContext<'_>,
         programs: [&Path; 2],
         real: impl Future<Output = anyhow::Result<Arc<Cluster>>>,
     ) -> anyhow::Result<Arc<Cluster>> {
@@ -119,7 +119,7 @@ impl RunClock {
     /// user asked. If another process has made the test, this also says when its load began.
     pub(crate) async fn during(
         &self,
-        run: Surroundings<'_>,
+        run: ClockContext<'_>,
         cluster: &Arc<Cluster>,
         test: impl Future<Output = anyhow::Result<Option<Seen>>>,
     ) -> (anyhow::Result<Option<Seen>>, Option<TimeZero>) {
@@ -208,7 +208,7 @@ impl RunClock {
     }
 
     /// Stores what was decided during the run, so that `plan.toml` repeats it.
-    pub(crate) fn keep(&self, run: Surroundings<'_>, carried_out: RunRequest) -> anyhow::Result<()> {
+    pub(crate) fn keep(&self, run: ClockContext<'_>, carried_out: RunRequest) -> anyhow::Result<()> {
         match self {
             RunClock::Real | RunClock::Paused(_) => {
                 directory::replace_plan(run.directory, run.plan, carried_out)

@@ -10,7 +10,7 @@ use anyhow::{Context, anyhow};
 use partita_nemesis::{Cluster, virtual_servers};
 use serde::{Deserialize, Serialize};
 
-use super::Surroundings;
+use super::ClockContext;
 use super::slow_start::SlowStart;
 use crate::os::own_executable;
 use crate::plan::{RunRequest, Step, Until};
@@ -28,7 +28,7 @@ struct Handover {
 
 /// In the controller: hands over, and so ends this process.
 pub(crate) fn hand_over(
-    run: Surroundings<'_>,
+    run: ClockContext<'_>,
     seen: anyhow::Result<Option<Seen>>,
     zero: Option<TimeZero>,
     failed_test_case: Option<Vec<Step>>,
@@ -45,7 +45,7 @@ pub(crate) fn hand_over(
 /// In the supervisor: has the controller test the cluster. Returns `None` if that was interrupted before clients began, or was stopped as
 /// the user asked. `zero` is set once the load has begun, whatever follows.
 pub(super) fn supervise(
-    run: Surroundings<'_>,
+    run: ClockContext<'_>,
     cluster: &Cluster,
     zero: &mut Option<TimeZero>,
 ) -> anyhow::Result<Option<Seen>> {
@@ -67,7 +67,7 @@ pub(super) fn supervise(
         .context("the cluster has no node")?;
     let job = Job {
         source: Source::Supervisor(directory.to_owned()),
-        is_impatient: run.plan.is_impatient,
+        has_short_waits: run.plan.has_short_waits,
         ..Job::default()
     };
     let job = job.text()?;

@@ -119,31 +119,31 @@ impl Launcher {
         let [program, arguments @ ..] = command.as_slice() else {
             bail!("the target has no command")
         };
-        let mut surroundings = target.surroundings(nodes, &nodes[node], &data);
+        let mut process_env = target.process_env(nodes, &nodes[node], &data);
         for &(name, value) in &self.tracing_environment {
-            surroundings
+            process_env
                 .environment
                 .entry(name.into())
                 .or_insert_with(|| std::env::var(name).unwrap_or(value.into()));
         }
         if let Some(path) = &self.trace {
-            surroundings
+            process_env
                 .environment
                 .insert("PARTITA_TRACE".into(), path.display().to_string());
-            surroundings
+            process_env
                 .environment
                 .insert("PARTITA_NODE".into(), nodes[node].name.clone());
         }
         if self.collects_assertions {
-            assertions::add_variable(&mut surroundings.environment, &self.directory, &nodes[node].name);
+            assertions::add_variable(&mut process_env.environment, &self.directory, &nodes[node].name);
         }
         Ok(CommandSpec {
             program: program.into(),
             args: arguments.to_vec(),
-            env: surroundings.environment,
-            directory: surroundings.directory,
-            stop_signal: surroundings.stop_signal,
-            answer_limit: surroundings.answer_limit,
+            env: process_env.environment,
+            directory: process_env.directory,
+            stop_signal: process_env.stop_signal,
+            answer_limit: process_env.answer_limit,
             ..CommandSpec::default()
         })
     }

@@ -61,15 +61,15 @@ fn question(run: &RunContext<'_>) -> Option<CommandSpec> {
                 ["agent", "--version-of", plan.target.name()],
             ));
         }
-        if let Some((words, surroundings)) =
+        if let Some((words, process_env)) =
             partita_targets::version_command(&RunFile::Definition.of(&run.directory))
         {
             let (program, arguments) = words.split_first()?;
             return Some(CommandSpec {
                 program: program.into(),
                 args: arguments.to_vec(),
-                env: surroundings.environment,
-                directory: surroundings.directory,
+                env: process_env.environment,
+                directory: process_env.directory,
                 ..CommandSpec::default()
             });
         }

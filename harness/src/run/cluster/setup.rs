@@ -16,7 +16,7 @@ use tokio::runtime::Runtime;
 use super::deployment::{self, Deployment};
 use super::program_fingerprints::Programs;
 use crate::plan::Plan;
-use crate::run::clock::{RunClock, Surroundings};
+use crate::run::clock::{ClockContext, RunClock};
 use crate::run::directory::{self, Location};
 use crate::run::observe::facts::Facts;
 use crate::run::observe::phase_timings::Timings;
@@ -135,8 +135,8 @@ impl<'a> RunContext<'a> {
         options
     }
 
-    pub(crate) fn surroundings(&self) -> Surroundings<'_> {
-        Surroundings {
+    pub(crate) fn clock_context(&self) -> ClockContext<'_> {
+        ClockContext {
             plan: self.plan,
             directory: &self.directory,
             sandbox: &self.sandbox,
@@ -169,7 +169,7 @@ impl<'a> RunContext<'a> {
             workload: plan.workload.name().to_owned(),
             defect: plan.defect.map(|defect| defect.name.to_owned()),
             nodes: plan.nodes.clone(),
-            network: self.clock.network(self.surroundings()),
+            network: self.clock.network(self.clock_context()),
             started: format_rfc3339_seconds(self.times.started()).to_string(),
             time_zero_us: zero.map(|it| it.us),
             facts: self.sandbox.facts().into_iter().chain(self.facts.all()).collect(),

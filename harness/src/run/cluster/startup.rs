@@ -69,7 +69,7 @@ pub(crate) async fn connect(run: &RunContext<'_>) -> anyhow::Result<Arc<Cluster>
         .deployment
         .connect(plan, &run.programs, &run.sandbox, &run.directory);
     let programs = [&*run.programs.first.path, &run.programs.options.own_program];
-    run.clock.connect(run.surroundings(), programs, real).await
+    run.clock.connect(run.clock_context(), programs, real).await
 }
 
 /// Gives the hosts the disks and clocks that the planned faults need.
@@ -227,7 +227,7 @@ pub(crate) async fn start_nodes(
     let wait_for = async |needed: &[usize], must_lead: bool| {
         let (deadline, mut pause) = (Instant::now() + limit, INITIALIZE_PAUSE);
         loop {
-            let mut state = target.found(nodes, source, INITIALIZE_TIMEOUT).await;
+            let mut state = target.initialize(nodes, source, INITIALIZE_TIMEOUT).await;
             if !needed.is_empty() {
                 state = status.are_ready(needed, must_lead).await;
             }

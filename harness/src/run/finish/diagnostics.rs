@@ -58,13 +58,13 @@ fn commands(run: &RunContext<'_>, cluster: &Cluster, started: Option<Started>) -
     });
     let command = target.facts().diagnostics?;
     let of_node = |node| {
-        let (words, surroundings) = command.expanded(&nodes, node);
+        let (words, process_env) = command.expanded(&nodes, node);
         let (program, arguments) = words.split_first()?;
         Some(CommandSpec {
             program: program.into(),
             args: arguments.to_vec(),
-            env: surroundings.environment,
-            directory: surroundings.directory,
+            env: process_env.environment,
+            directory: process_env.directory,
             ..CommandSpec::default()
         })
     };

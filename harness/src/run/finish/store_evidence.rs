@@ -9,7 +9,7 @@ use crate::plan::Plan;
 use crate::run::cluster::setup::RunContext;
 use crate::run::observe::impairments;
 use crate::run::observe::recorder::read_history;
-use crate::run::observe::resources::Hindrances;
+use crate::run::observe::resources::HostStalls;
 use crate::run::observe::seen::{Seen, TimeZero};
 
 const MS: u64 = 1_000_000;
@@ -46,7 +46,7 @@ pub(crate) fn store(
     Evidence::amend(&run.directory, |so_far| Evidence {
         extent: Extent::Whole,
         liveness: (plan.without_majorities().is_none())
-            .then(|| conditions(plan, &history, &seen.load, seen.hindrances, &so_far)),
+            .then(|| conditions(plan, &history, &seen.load, seen.host_stalls, &so_far)),
         recovery: teardown::with_panics(run, cluster, seen.recovery),
         run: run.identity(zero),
         expected: plan.expected(&history),
@@ -63,11 +63,11 @@ fn conditions(
     plan: &Plan,
     history: &History,
     load: &Load,
-    hindrances: Hindrances,
+    host_stalls: HostStalls,
     seen: &Evidence,
 ) -> Conditions {
     let mut impairments = impairments::of(plan, history);
-    for (node, times) in hindrances.down {
+    for (node, times) in host_stalls.down {
         impairments.extend(times.into_iter().map(|during| Impairment {
             during,
             nodes: vec![node],
@@ -97,7 +97,7 @@ fn conditions(
         operation_timeout: plan.operation_timeout_ms.saturating_mul(MS),
         until: kill.map_or(u64::MAX, |it| it.time).min(load.end()),
         impairments,
-        starved: hindrances.starved,
+        starved: host_stalls.starved,
         max_outage: plan.promised_outage_ms().map(|it| it * MS),
         max_outage_per_key: !plan.target.facts().run_defaults.blocks_keys,
         recovery_limit: u64::try_from(plan.target.facts().recovery_limit.as_nanos()).ok(),

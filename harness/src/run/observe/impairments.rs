@@ -48,7 +48,7 @@ fn of_fault(plan: &Plan, shape: &str, began: u64, injection: Injection<'_>) -> V
     let changes_members = facts.needs == Some(Capability::Members);
     let is_replaced = fault.is_some_and(|it| crate::plan::procedures::replaces_members(it, plan.target));
     let needs_probe = changes_members || is_replaced || !fault.is_some_and(fault::is_built_in);
-    let took = |it: &FaultEvent| it.value.outcome == Some(FaultOutcome::Took);
+    let took = |it: &FaultEvent| it.value.outcome == Some(FaultOutcome::Confirmed);
     // A node that came back empty must not vote until a majority has taught it, and nothing says when that is.
     let stays_empty = !is_replaced && fault.is_some_and(|it| fault::roles(it).contains(&FaultRole::DiskLoss));
     let may_last = facts.is_harsh || facts.breaks_promises || stays_empty;

@@ -236,7 +236,7 @@ impl Counts {
             Event::Fault(FaultEvent { f, value, .. })
                 if f != partita_history::AFTER_LOST_MAJORITY
                     && value.phase == FaultPhase::Injected
-                    && value.outcome == Some(FaultOutcome::Took) =>
+                    && value.outcome == Some(FaultOutcome::Confirmed) =>
             {
                 self.faults_took += 1;
             }

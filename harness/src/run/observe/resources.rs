@@ -37,7 +37,7 @@ const STANDSTILL: Duration = Duration::from_secs(3);
 
 /// The times, on the run's clock, in which nodes could not work.
 #[derive(Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Hindrances {
+pub(crate) struct HostStalls {
     pub(crate) starved: Vec<Range<u64>>,
     /// Those of them in which not even a timer came.
     pub(crate) standstills: Vec<Range<u64>>,
@@ -46,7 +46,7 @@ pub(crate) struct Hindrances {
 }
 
 /// Samples until it is stopped or dropped.
-pub(crate) struct Sampling(oneshot::Sender<()>, JoinHandle<io::Result<Hindrances>>);
+pub(crate) struct Sampling(oneshot::Sender<()>, JoinHandle<io::Result<HostStalls>>);
 
 struct Sampler {
     /// If the nodes run on this machine.
@@ -58,7 +58,7 @@ struct Sampler {
     /// How long each node has run so far.
     ran: BTreeMap<usize, Duration>,
     rounds: u64,
-    seen: Hindrances,
+    seen: HostStalls,
 }
 
 impl Sampling {
@@ -98,7 +98,7 @@ impl Sampling {
         Ok(Sampling(stop, tokio::spawn(task)))
     }
 
-    pub(crate) async fn stop(self) -> anyhow::Result<Hindrances> {
+    pub(crate) async fn stop(self) -> anyhow::Result<HostStalls> {
         drop(self.0);
         self.1
             .await?
@@ -121,7 +121,7 @@ impl Sampler {
             waits: BTreeMap::new(),
             ran: BTreeMap::new(),
             rounds: 0,
-            seen: Hindrances::default(),
+            seen: HostStalls::default(),
         })
     }
 

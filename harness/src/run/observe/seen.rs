@@ -6,7 +6,7 @@ use partita_stored_run::evidence::{Load, Nodes, Recovery, Watched};
 use partita_stored_run::hit::Hit;
 use serde::{Deserialize, Serialize};
 
-use super::resources::Hindrances;
+use super::resources::HostStalls;
 
 /// With servers in virtual time, it travels between two processes.
 #[derive(Default, Serialize, Deserialize)]
@@ -15,7 +15,7 @@ pub(crate) struct Seen {
     pub(crate) recovery: Recovery,
     pub(crate) nodes: Nodes,
     pub(crate) watched: Watched,
-    pub(crate) hindrances: Hindrances,
+    pub(crate) host_stalls: HostStalls,
     pub(crate) stalls: Vec<Hit>,
 }
 

@@ -30,7 +30,7 @@ const IMPATIENT: Duration = Duration::from_secs(7);
 /// half minutes for that, and sometimes sixteen. Without a fault there is no such job. Timers are round numbers, so the factors are
 /// not: one that ends just after the restart would look like its effect.
 pub(super) fn patience(plan: &Plan, had_faults: bool) -> Duration {
-    if plan.is_impatient {
+    if plan.has_short_waits {
         return IMPATIENT;
     }
     let for_timers = if had_faults { 63 } else { 0 };
@@ -80,7 +80,7 @@ pub(super) async fn settle(
         is_hurried,
         limit: facts.recovery_limit,
         patience: patience(run.plan, live.recorder.counts().faults_took > 0),
-        is_impatient: run.plan.is_impatient,
+        has_short_waits: run.plan.has_short_waits,
     };
     let restart = async {
         let line = format!("the work stands still: restarting {}", names.join(", "));
@@ -99,7 +99,7 @@ struct Waiter<L, H> {
     is_hurried: H,
     limit: Duration,
     patience: Duration,
-    is_impatient: bool,
+    has_short_waits: bool,
 }
 
 /// How a wait ended that did not see the work done.
@@ -131,7 +131,7 @@ impl<L: Fn() -> F, F: Future<Output = Result<(), String>>, H: Fn() -> bool> Wait
         }
         restart.await?;
         let restarted = Instant::now();
-        let prompt = match self.is_impatient {
+        let prompt = match self.has_short_waits {
             true => self.patience,
             false => (self.patience / PROMPT_PART).min(self.limit.saturating_mul(2)),
         };
@@ -203,7 +203,7 @@ mod tests {
             is_hurried: || is_hurried,
             limit: Duration::from_secs(30),
             patience: Duration::from_secs(180),
-            is_impatient: false,
+            has_short_waits: false,
         };
         let restart = async {
             restarted.set(Some(Instant::now()));

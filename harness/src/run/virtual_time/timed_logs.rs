@@ -74,10 +74,9 @@ pub(crate) fn log_lines(
 
 /// The faults that began or ended in a span, and those that were in force at its start. Times are microseconds of the run.
 pub(crate) fn fault_lines(history: &History, span: RangeInclusive<u64>) -> Vec<(u64, String)> {
-    let took = history
-        .faults
-        .iter()
-        .filter(|it| (it.value.phase, it.value.outcome) == (FaultPhase::Injected, Some(FaultOutcome::Took)));
+    let took = history.faults.iter().filter(|it| {
+        (it.value.phase, it.value.outcome) == (FaultPhase::Injected, Some(FaultOutcome::Confirmed))
+    });
     let mut lines = Vec::new();
     for fault in took {
         for (own, what) in history.fault_spans(fault).described(&fault.value.what) {

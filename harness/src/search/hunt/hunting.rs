@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use partita_checker::Verdict;
-use partita_generator::hunt::rota::Charge;
+use partita_generator::hunt::strategy_schedule::Charge;
 
 pub(crate) use self::under_way::Activity;
 use partita_stored_run::EndReason;
@@ -338,9 +338,10 @@ impl Search for Hunting<'_> {
 impl Hunting<'_> {
     /// The next plan of an earlier finding. They get at most half of the budget.
     fn replay(&mut self) -> Option<Planned> {
-        let (budget, rota) = (self.how.budget, &self.hunt.dir.corpus.effort.rota);
+        let (budget, strategies) = (self.how.budget, &self.hunt.dir.corpus.effort.strategies);
         let is_first = self.hunt.session.tally.finished == 0;
-        let fits = |it: &Plan| is_first || rota.expected_ms("", it.time_limit_ms) <= budget.for_run_ms();
+        let fits =
+            |it: &Plan| is_first || strategies.expected_ms("", it.time_limit_ms) <= budget.for_run_ms();
         let has_time = self.began.elapsed() < budget.total / 2;
         let (plan, replayed) = self
             .replays
@@ -403,7 +404,7 @@ impl Hunting<'_> {
                 return Ok(Some(planned));
             }
             skipped += 1;
-            self.hunt.dir.corpus.effort.rota.settle(charge, None);
+            self.hunt.dir.corpus.effort.strategies.settle(charge, None);
             self.hunt.dir.corpus.skipped += 1;
         }
     }

@@ -44,8 +44,8 @@ use std::time::{Duration, SystemTime};
 use anyhow::ensure;
 use partita_checker::Verdict;
 use partita_generator::hunt::random_schedule::EarlierRuns;
-use partita_generator::hunt::rota::Charge;
 use partita_generator::hunt::search_space::SearchSpace;
+use partita_generator::hunt::strategy_schedule::Charge;
 use partita_generator::hunt::{crash_schedule, strategies};
 use rand::RngExt;
 
@@ -411,13 +411,26 @@ impl Hunt {
                 .then_some(((self.session.work_before.seconds + budget.as_secs_f64()) * 1e3) as u64),
             ..corpus.into()
         };
-        let rota = &mut self.dir.corpus.effort.rota;
-        strategies::next(rota, &earlier, &self.space, (self.plan.seed, number), left_ms)
+        let strategies = &mut self.dir.corpus.effort.strategies;
+        strategies::next(
+            strategies,
+            &earlier,
+            &self.space,
+            (self.plan.seed, number),
+            left_ms,
+        )
     }
 
     /// The strategies that it may draw, and that have had no run.
     fn untried_strategies(&self) -> Vec<&'static str> {
-        let has_had = |name: &str| self.dir.corpus.effort.rota.accounts().any(|it| it.0 == name);
+        let has_had = |name: &str| {
+            self.dir
+                .corpus
+                .effort
+                .strategies
+                .accounts()
+                .any(|it| it.0 == name)
+        };
         let possible = strategies::possible(&self.space).filter(|_| !self.plan.is_sql());
         possible.filter(|it| !has_had(it)).collect()
     }

@@ -130,11 +130,12 @@ pub(super) fn run(
 /// Extracts what a hunt counts from a run.
 fn result(plan: &Plan, run: &Run, messages: &[Vec<RecordedMessage>]) -> RunResult {
     let injected = run.history.faults.iter().map(|event| &event.value);
-    let took = injected
-        .filter(|value| value.phase == FaultPhase::Injected && value.outcome == Some(FaultOutcome::Took));
+    let took = injected.filter(|value| {
+        value.phase == FaultPhase::Injected && value.outcome == Some(FaultOutcome::Confirmed)
+    });
     let in_test_cases = run.history.faults.iter();
     let in_test_cases = in_test_cases
-        .filter(|event| plan.load() != Load::Clients && event.value.outcome == Some(FaultOutcome::Took));
+        .filter(|event| plan.load() != Load::Clients && event.value.outcome == Some(FaultOutcome::Confirmed));
     let seen = run.metrics.iter().filter_map(|metric| metric.role.clone());
     let mut roles: BTreeMap<String, u64> = seen.map(|role| (role, 0)).collect();
     for role in took.clone().flat_map(|value| value.roles.values()) {

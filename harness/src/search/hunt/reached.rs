@@ -73,7 +73,7 @@ impl Reached {
             .history
             .faults
             .iter()
-            .filter(|it| it.value.outcome == Some(FaultOutcome::Took))
+            .filter(|it| it.value.outcome == Some(FaultOutcome::Confirmed))
         {
             let Some(fault) = fault::find_with(plan.target.facts().faults, &event.f) else {
                 continue;

@@ -10,7 +10,7 @@ use crate::plan::Plan;
 pub(super) fn of(plan: &Plan, run: &Run) -> Spent {
     let (faults, mut spent) = (&run.history.faults, Spent::default());
     for event in faults.iter().filter(|it| it.value.phase == FaultPhase::Injected) {
-        let took = event.value.outcome == Some(FaultOutcome::Took);
+        let took = event.value.outcome == Some(FaultOutcome::Confirmed);
         spent
             .elections_ms
             .extend(election_ms(event, run).filter(|_| took));

@@ -51,13 +51,13 @@ impl LocalNode {
         }
     }
 
-    pub(in crate::node) fn stir_stalls(&self, fault: u64) {
-        self.stalls(fault).inspect(|stalls| stalls.stir());
+    pub(in crate::node) fn raise_stall_rate(&self, fault: u64) {
+        self.stalls(fault).inspect(|stalls| stalls.raise_rate());
     }
 
-    pub(in crate::node) fn calm_stalls(&self, fault: u64, length: Duration) -> Duration {
+    pub(in crate::node) fn suspend_long_stalls(&self, fault: u64, length: Duration) -> Duration {
         self.stalls(fault)
-            .map_or(Duration::ZERO, |stalls| stalls.keep_calm(length))
+            .map_or(Duration::ZERO, |stalls| stalls.suspend_long_stalls(length))
     }
 
     pub(in crate::node) fn end_stalls(&self, fault: u64) -> StallRecord {

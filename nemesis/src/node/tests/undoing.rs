@@ -141,7 +141,7 @@ async fn an_injection_that_would_undo_data_is_skipped() {
 
 #[tokio::test]
 async fn a_lost_disk_counts_only_if_it_had_files() {
-    for (files, outcome) in [(0, FaultOutcome::Uncertain), (1, FaultOutcome::Took)] {
+    for (files, outcome) in [(0, FaultOutcome::Uncertain), (1, FaultOutcome::Confirmed)] {
         let folder = tempfile::tempdir().unwrap();
         let (context, operator) = running(folder.path());
         operator.files.store(files, Relaxed);

@@ -52,7 +52,7 @@ fn stale() -> (Run, Anomaly) {
         value: FaultValue {
             id: 0,
             phase: FaultPhase::Injected,
-            outcome: Some(FaultOutcome::Took),
+            outcome: Some(FaultOutcome::Confirmed),
             what: "n3 | n1, n2".into(),
             started: 11_900 * MS,
             nodes: vec!["n3".into()],
@@ -301,40 +301,40 @@ fn cut(faults: &[(&str, &str, FaultOutcome, &[&str], u64)]) -> Option<String> {
 
 #[test]
 fn only_a_cut_that_took_in_both_directions_cuts_a_node_off() {
-    use FaultOutcome::{Took, Uncertain};
+    use FaultOutcome::{Confirmed, Uncertain};
     let (out, back): ([&str; 2], [&str; 2]) = (["n1>n2", "n1>n3"], ["n2>n1", "n3>n1"]);
     let both = [out, back].concat();
-    assert_eq!(cut(&[("delay", "one", Took, &both, 1)]), None);
+    assert_eq!(cut(&[("delay", "one", Confirmed, &both, 1)]), None);
     assert_eq!(cut(&[("partition", "halves", Uncertain, &both, 1)]), None);
     let told = |faults: &[_]| cut(faults).unwrap();
     assert_eq!(
-        told(&[("reject", "halves", Took, &both, 1_000)]),
+        told(&[("reject", "halves", Confirmed, &both, 1_000)]),
         "had been cut off from n2, n3 since 1.000 s"
     );
     assert_eq!(
-        told(&[("partition", "one-way-out", Took, &out, 1_000)]),
+        told(&[("partition", "one-way-out", Confirmed, &out, 1_000)]),
         "could not send to n2, n3 since 1.000 s"
     );
     assert_eq!(
-        told(&[("partition", "one-way-in", Took, &back, 1_000)]),
+        told(&[("partition", "one-way-in", Confirmed, &back, 1_000)]),
         "could not hear n2, n3 since 1.000 s"
     );
     assert_eq!(
-        told(&[("partition", "flapping", Took, &both, 1_000)]),
+        told(&[("partition", "flapping", Confirmed, &both, 1_000)]),
         "was repeatedly cut off from n2, n3 since 1.000 s"
     );
 }
 
 #[test]
 fn of_two_cuts_the_one_that_took_the_majority_away_says_since_when() {
-    use FaultOutcome::Took;
+    use FaultOutcome::Confirmed;
     let later: &[&str] = &["n1>n4", "n4>n1"];
     let first: &[&str] = &["n1>n2", "n2>n1", "n1>n3", "n3>n1"];
     // Listed in another order than that in which they began.
     assert_eq!(
         cut(&[
-            ("partition", "halves", Took, later, 9_000),
-            ("reject", "halves", Took, first, 1_000),
+            ("partition", "halves", Confirmed, later, 9_000),
+            ("reject", "halves", Confirmed, first, 1_000),
         ])
         .unwrap(),
         "had been cut off from the majority since 9.000 s"

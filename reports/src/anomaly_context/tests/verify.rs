@@ -64,7 +64,7 @@ pub(super) fn run_of(model: &str, calls: Vec<Call>, faults: &[Drawn]) -> Run {
             value: FaultValue {
                 id,
                 phase,
-                outcome: Some(FaultOutcome::Took),
+                outcome: Some(FaultOutcome::Confirmed),
                 what: String::new(),
                 started,
                 nodes: vec![it.node.into()],

@@ -24,7 +24,7 @@ pub(super) const FAULTS: [Fault; 8] = [
         "partition",
         "isolate the leader",
         &[("n1", "leader")],
-        FaultOutcome::Took,
+        FaultOutcome::Confirmed,
     ),
     (
         5.4,
@@ -32,7 +32,7 @@ pub(super) const FAULTS: [Fault; 8] = [
         "kill",
         "a minority",
         &[("n3", "follower"), ("n4", "follower")],
-        FaultOutcome::Took,
+        FaultOutcome::Confirmed,
     ),
     (
         8.4,
@@ -40,7 +40,7 @@ pub(super) const FAULTS: [Fault; 8] = [
         "pause",
         "the leader",
         &[("n2", "leader")],
-        FaultOutcome::Took,
+        FaultOutcome::Confirmed,
     ),
     (
         10.2,
@@ -48,7 +48,7 @@ pub(super) const FAULTS: [Fault; 8] = [
         "partition",
         "halves",
         &[("n1", "follower"), ("n2", "follower")],
-        FaultOutcome::Took,
+        FaultOutcome::Confirmed,
     ),
     (
         14.0,
@@ -56,7 +56,7 @@ pub(super) const FAULTS: [Fault; 8] = [
         "kill",
         "the leader",
         &[("n5", "leader")],
-        FaultOutcome::Took,
+        FaultOutcome::Confirmed,
     ),
     (
         18.2,
@@ -64,7 +64,7 @@ pub(super) const FAULTS: [Fault; 8] = [
         "partition",
         "isolate the leader",
         &[("n3", "leader")],
-        FaultOutcome::Took,
+        FaultOutcome::Confirmed,
     ),
     (22.4, 22.4, "pause", "the leader", &[], FaultOutcome::Skipped),
     (
@@ -117,7 +117,7 @@ pub(super) fn faults(seconds: u64) -> Vec<(u64, Event)> {
         push(at(from) - 60 * MS, FaultPhase::Planned, None, "");
         push(at(from), FaultPhase::Injected, Some(outcome), injected);
         if outcome != FaultOutcome::Skipped {
-            push(at(to), FaultPhase::Healed, Some(FaultOutcome::Took), healed);
+            push(at(to), FaultPhase::Healed, Some(FaultOutcome::Confirmed), healed);
         }
     }
     events

@@ -73,7 +73,7 @@ impl Server {
         };
         let deadline = Instant::now() + wait_limit();
         while let Err(why) = PLAIN
-            .found(std::slice::from_ref(&server.node), None, wait_limit())
+            .initialize(std::slice::from_ref(&server.node), None, wait_limit())
             .await
         {
             assert!(Instant::now() < deadline, "{why}");

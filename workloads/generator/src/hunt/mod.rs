@@ -3,7 +3,7 @@
 //! The harness describes a [`search_space`], and asks [`strategies::next`] for one run after another.
 //!
 //! - [`strategies`]: the table of what a run can be about.
-//! - [`rota`]: how strategies share the time. `turns`: how workloads and the values of variables take turns.
+//! - [`strategy_schedule`]: how strategies share the time. `turns`: how workloads and the values of variables take turns.
 //! - `run_length`: how a short hunt gets short runs.
 //! - [`waste`]: what earlier runs have shown to be a waste of time.
 //! - [`random_schedule`]: overlapping random faults, at the times that `fault_timing` draws.
@@ -46,10 +46,10 @@ mod procedures;
 pub mod random_schedule;
 mod reactive;
 mod role_changes;
-pub mod rota;
 mod run_length;
 pub mod search_space;
 pub mod strategies;
+pub mod strategy_schedule;
 mod test_cases;
 mod turns;
 pub mod waste;

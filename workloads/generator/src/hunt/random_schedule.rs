@@ -157,8 +157,8 @@ fn preferring<T>(mut items: Vec<T>, is_preferred: impl Fn(&T) -> bool) -> Vec<T>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::hunt::rota::Rota;
     use crate::hunt::strategies::tests::{drawn, runs};
+    use crate::hunt::strategy_schedule::StrategySchedule;
     use crate::possible_fault::tests::possible;
 
     fn space() -> SearchSpace {
@@ -190,9 +190,10 @@ mod tests {
 
     /// The schedules of a hunt, and what it has tried afterwards.
     fn hunt(seed: u64, count: u64) -> (EarlierRuns, Vec<Schedule>) {
-        let (mut earlier, mut rota, space) = (EarlierRuns::default(), Rota::default(), space());
+        let (mut earlier, mut strategies, space) =
+            (EarlierRuns::default(), StrategySchedule::default(), space());
         let schedules = (0..count).map(|number| {
-            let schedule = drawn(&mut rota, &earlier, &space, seed, number);
+            let schedule = drawn(&mut strategies, &earlier, &space, seed, number);
             let faults = schedule.faults.iter();
             earlier
                 .tried
@@ -259,7 +260,13 @@ mod tests {
             kinds[0] = possible("partition", &["one", "leader", "handover"]);
         }
         for seed in 0..10 {
-            let first = drawn(&mut Rota::default(), &EarlierRuns::default(), &space, seed, 0);
+            let first = drawn(
+                &mut StrategySchedule::default(),
+                &EarlierRuns::default(),
+                &space,
+                seed,
+                0,
+            );
             let shapes: Vec<_> = first.faults.iter().map(|fault| &*fault.shape).collect();
             assert_eq!((first.nodes, shapes), (3, vec!["handover"; 2]));
         }

@@ -6,8 +6,8 @@
 use rand::RngExt;
 
 use super::random_schedule::{self, EarlierRuns};
-use super::rota::{Charge, Rota};
 use super::search_space::{Focus, Schedule, SearchSpace};
+use super::strategy_schedule::{Charge, StrategySchedule};
 use super::turns::{Share, Turn};
 use super::waste::RARER;
 use super::{application_schedules as application, churn_schedules as churn, disk_schedules as disk};
@@ -270,15 +270,25 @@ pub fn names() -> impl Iterator<Item = &'static str> {
 
 /// The names of the strategies that a hunt in this space may draw.
 pub fn possible(space: &SearchSpace) -> impl Iterator<Item = &'static str> {
-    let shares = shares(&Rota::default(), &EarlierRuns::default(), space, space);
+    let shares = shares(
+        &StrategySchedule::default(),
+        &EarlierRuns::default(),
+        space,
+        space,
+    );
     let drawn = shares.into_iter().filter(|(_, it)| it.opens || it.weight > 0.0);
     drawn.map(|(name, _)| name)
 }
 
 /// Whether a strategy has little to find, as when it has come to the end of its list.
-fn gives_way(strategy: &str, rota: &Rota, earlier: &EarlierRuns, space: &SearchSpace) -> bool {
+fn gives_way(
+    strategy: &str,
+    strategies: &StrategySchedule,
+    earlier: &EarlierRuns,
+    space: &SearchSpace,
+) -> bool {
     match strategy {
-        LIVENESS => minority_faults::has_tried_all(space, rota.turns(strategy)),
+        LIVENESS => minority_faults::has_tried_all(space, strategies.turns(strategy)),
         // It provokes single wrong steps, such as a second vote, which seldom reach a client.
         REACTIVE => !space.checks_invariants,
         CRASH_POINTS => earlier.has_visited_all.0,
@@ -289,7 +299,7 @@ fn gives_way(strategy: &str, rota: &Rota, earlier: &EarlierRuns, space: &SearchS
 
 /// The share of each strategy of the table. `useful` is the space without what has wasted time.
 fn shares(
-    rota: &Rota,
+    strategies: &StrategySchedule,
     earlier: &EarlierRuns,
     space: &SearchSpace,
     useful: &SearchSpace,
@@ -299,7 +309,7 @@ fn shares(
     };
     let factor = |strategy: &Strategy| match is_possible(strategy) {
         false => 0.0,
-        true if !(strategy.needs)(useful) || gives_way(strategy.name, rota, earlier, space) => {
+        true if !(strategy.needs)(useful) || gives_way(strategy.name, strategies, earlier, space) => {
             1.0 / f64::from(RARER)
         }
         true => 1.0,
@@ -328,14 +338,14 @@ pub fn election_ms(measured: Option<u64>, load_ms: u64) -> u64 {
 /// The schedule of the run with this number. It is of the first strategy that is due and is expected to end within `left_ms`, if there
 /// is one. The number 0 gives the run with which a hunt begins, whatever has come since.
 pub fn next(
-    rota: &mut Rota,
+    strategies: &mut StrategySchedule,
     earlier: &EarlierRuns,
     space: &SearchSpace,
     (seed, number): (u64, u64),
     left_ms: u64,
 ) -> Option<(Schedule, Charge)> {
-    let (useful, new) = (earlier.waste.taken_from(space), Rota::default());
-    let had = if number == 0 { &new } else { &*rota };
+    let (useful, new) = (earlier.waste.taken_from(space), StrategySchedule::default());
+    let had = if number == 0 { &new } else { &*strategies };
     let shares = shares(had, earlier, space, &useful);
     let mut order = had.order(&shares, space.load_ms);
     if order.is_empty() {
@@ -362,36 +372,36 @@ pub fn next(
             .iter()
             .filter_map(|it| Milestone::awaited(&it.settings));
         // Until it was timed, nothing says how long the system takes to reach them.
-        let is_open_ended = !rota.has_timed(strategy.name) && awaited.any(|it| !it.is_event());
+        let is_open_ended = !strategies.has_timed(strategy.name) && awaited.any(|it| !it.is_event());
         let times = if is_open_ended { Milestone::LOAD_TIMES } else { 1 };
         let charge = Charge {
             strategy: strategy.name,
             load_ms,
-            expected_ms: rota.expected_ms(strategy.name, times * load_ms),
+            expected_ms: strategies.expected_ms(strategy.name, times * load_ms),
         };
         (charge.expected_ms <= left_ms).then_some((schedule, charge))
     })?;
-    rota.begin(&shares, space.load_ms, charge);
+    strategies.begin(&shares, space.load_ms, charge);
     Some((schedule, charge))
 }
 
 fn draw(
     strategy: &Strategy,
-    rota: &Rota,
+    strategies: &StrategySchedule,
     earlier: &EarlierRuns,
     [space, useful]: [&SearchSpace; 2],
     election_ms: u64,
     (seed, number): (u64, u64),
 ) -> Schedule {
     let rng = &mut random(seed, &format!("episode {number}"));
-    let (before, is_of_test_cases) = (rota.turns(strategy.name), strategy.name == TEST_CASES);
+    let (before, is_of_test_cases) = (strategies.turns(strategy.name), strategy.name == TEST_CASES);
     let avoids_waste = (strategy.needs)(useful) && !rng.random_ratio(1, RARER);
     let space = if avoids_waste { useful } else { space };
 
     // Test cases and the other runs each go through all values of the variables.
     let of_its_kind = match is_of_test_cases {
         true => before,
-        false => number.saturating_sub(rota.turns(TEST_CASES)),
+        false => number.saturating_sub(strategies.turns(TEST_CASES)),
     };
     let turn = Turn {
         number: before,

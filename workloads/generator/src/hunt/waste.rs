@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::rota::Rota;
 use super::search_space::{SearchSpace, Variable};
+use super::strategy_schedule::StrategySchedule;
 
 /// What wastes time is drawn so many times less often.
 pub(super) const RARER: u32 = 4;
@@ -26,7 +26,7 @@ pub struct Effort {
     values: BTreeMap<String, Tries>,
     /// The time that each strategy has had.
     #[serde(rename = "themes")]
-    pub rota: Rota,
+    pub strategies: StrategySchedule,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     elections_ms: Vec<u64>,
 }
@@ -153,7 +153,7 @@ mod tests {
         let [useful, wasted] = [true, false].map(|is_useful| {
             let (mut effort, mut earlier) = (Effort::default(), EarlierRuns::default());
             let counts = Vec::from_iter((0..500).map(|number| {
-                let schedule = drawn(&mut effort.rota, &earlier, space, 1, number);
+                let schedule = drawn(&mut effort.strategies, &earlier, space, 1, number);
                 effort.add(spent(count(&schedule), is_useful));
                 earlier.waste = effort.waste();
                 count(&schedule)
@@ -202,7 +202,7 @@ mod tests {
         space.variables = vec![variable("batch"), variable("pre_vote")];
         let (mut effort, mut earlier, mut wasted) = (Effort::default(), EarlierRuns::default(), 0);
         for number in 0..200 {
-            let values = drawn(&mut effort.rota, &earlier, &space, 1, number).variables;
+            let values = drawn(&mut effort.strategies, &earlier, &space, 1, number).variables;
             let works = !values.contains(&"batch=0".into());
             effort.add_values(&values, works);
             (earlier.waste, wasted) = (effort.waste(), wasted + u32::from(!works));

@@ -69,7 +69,7 @@ fn our_faults_are_read_back() {
         value: FaultValue {
             id: 1,
             phase: FaultPhase::Injected,
-            outcome: Some(FaultOutcome::Took),
+            outcome: Some(FaultOutcome::Confirmed),
             what: "isolate the \"leader\"".into(),
             started: 8,
             nodes: vec!["n1".into()],

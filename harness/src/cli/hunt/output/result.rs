@@ -284,7 +284,7 @@ fn untried(summary: &HuntSummary<'_>) -> String {
 
 /// What each strategy has had, and what it has found with that.
 fn strategies(summary: &HuntSummary<'_>) -> String {
-    let accounts = summary.corpus.effort.rota.accounts().map(|(name, it)| {
+    let accounts = summary.corpus.effort.strategies.accounts().map(|(name, it)| {
         let failed = (it.violated > 0).then(|| format!(", {} with a violation", it.violated));
         let (runs, time) = (counted(it.runs, "run"), minutes(it.ms as f64 / 1e3));
         format!("{name} ({runs} in {time}{})", failed.unwrap_or_default())

@@ -234,7 +234,7 @@ impl<'a> FaultDriver<'a> {
                 .and(files::write(directory, files::CRASH_POINTS, &text));
         }
         if is_rescheduled || !search.visits.is_empty() {
-            let kept = self.run.clock.keep(self.run.surroundings(), carried_out);
+            let kept = self.run.clock.keep(self.run.clock_context(), carried_out);
             self.result = self.result.and(kept);
         }
         self.result.map(|()| lowered_rate)

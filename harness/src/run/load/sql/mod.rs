@@ -136,7 +136,7 @@ async fn conclude(run: &RunContext<'_>, lanes: &Lanes, mut load: Load) -> anyhow
     }
     if let Some((_, test_case)) = ledger.first.as_ref().filter(|_| run.plan.sql_test_case.is_none()) {
         run.clock
-            .keep(run.surroundings(), run.plan.for_sql_test_case(test_case))?;
+            .keep(run.clock_context(), run.plan.for_sql_test_case(test_case))?;
     }
     Ok(Applied {
         load,

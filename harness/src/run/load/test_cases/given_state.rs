@@ -173,7 +173,7 @@ impl TestCase<'_> {
             let value = FaultValue {
                 id: self.faults - 1,
                 phase,
-                outcome: (!is_plan).then_some(FaultOutcome::Took),
+                outcome: (!is_plan).then_some(FaultOutcome::Confirmed),
                 what: node.to_owned(),
                 started: recorder.now(),
                 nodes: vec![node.to_owned()],

@@ -203,7 +203,7 @@ async fn one_after_another(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::
         drawn_by_test_cases: Default::default(),
         ..search.own.to_request()
     };
-    run.clock.keep(run.surroundings(), carried_out)?;
+    run.clock.keep(run.clock_context(), carried_out)?;
     Ok(applied)
 }
 

@@ -198,9 +198,9 @@ fn links(plan: &Plan, roles: &[Role], nodes: usize) -> Vec<Link> {
 mod tests {
     use partita_generator::hunt::crash_schedule::crash_faults;
     use partita_generator::hunt::random_schedule::EarlierRuns;
-    use partita_generator::hunt::rota::Rota;
     use partita_generator::hunt::search_space::Schedule;
     use partita_generator::hunt::strategies::next;
+    use partita_generator::hunt::strategy_schedule::StrategySchedule;
     use partita_nemesis::fault;
 
     use super::*;
@@ -213,9 +213,9 @@ mod tests {
     }
 
     fn first(space: &SearchSpace, seed: u64, count: u64) -> impl Iterator<Item = Schedule> {
-        let (mut rota, earlier) = (Rota::default(), EarlierRuns::default());
+        let (mut strategies, earlier) = (StrategySchedule::default(), EarlierRuns::default());
         (0..count).map(move |number| {
-            next(&mut rota, &earlier, space, (seed, number), u64::MAX)
+            next(&mut strategies, &earlier, space, (seed, number), u64::MAX)
                 .unwrap()
                 .0
         })

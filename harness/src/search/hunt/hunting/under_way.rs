@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use partita_checker::Verdict;
-use partita_generator::hunt::rota::Lasted;
+use partita_generator::hunt::strategy_schedule::Lasted;
 use partita_stored_run::EndReason;
 
 use super::{Hunting, Planned, REPLAY, Ran};
@@ -74,7 +74,7 @@ impl Hunting<'_> {
                 .dir
                 .corpus
                 .effort
-                .rota
+                .strategies
                 .settle(charge, Some((ms, lasted)));
         }
         if let Some(room) = &mut self.room {

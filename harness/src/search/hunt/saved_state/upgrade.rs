@@ -27,7 +27,7 @@ pub(super) fn upgrade(corpus: &mut Corpus, stored: &Value) {
     if lacks("drawn") {
         corpus.drawn = schedules().flat_map(|it| it.variables.clone()).collect();
     }
-    corpus.effort.rota.count_ended_runs_as_turns();
+    corpus.effort.strategies.count_ended_runs_as_turns();
     // Before there were signatures, only the symptom told a test case of SQL. Other cases of that time go by their names.
     let sql = Signature::sql();
     for case in corpus.cases.iter_mut().filter(|it| it.symptom == sql.line()) {

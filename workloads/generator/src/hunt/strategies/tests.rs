@@ -2,8 +2,8 @@ use std::collections::BTreeSet;
 
 use super::*;
 use crate::failpoints;
-use crate::hunt::rota::Lasted;
 use crate::hunt::search_space::{Link, Liveness, Variable};
+use crate::hunt::strategy_schedule::Lasted;
 use crate::possible_fault::tests::possible;
 
 /// Three nodes, or one if the focus is on the disk, with a fault of each role but damage.
@@ -88,20 +88,20 @@ fn with_procedure(name: &str) -> SearchSpace {
 
 /// The next run, which takes two seconds longer than its load.
 pub(crate) fn drawn(
-    rota: &mut Rota,
+    strategies: &mut StrategySchedule,
     earlier: &EarlierRuns,
     space: &SearchSpace,
     seed: u64,
     number: u64,
 ) -> Schedule {
-    let (schedule, charge) = next(rota, earlier, space, (seed, number), u64::MAX).unwrap();
-    rota.settle(charge, Some((charge.load_ms + 2_000, Lasted::Fully)));
+    let (schedule, charge) = next(strategies, earlier, space, (seed, number), u64::MAX).unwrap();
+    strategies.settle(charge, Some((charge.load_ms + 2_000, Lasted::Fully)));
     schedule
 }
 
 pub(crate) fn runs(earlier: &EarlierRuns, space: &SearchSpace, count: u64) -> impl Iterator<Item = Schedule> {
-    let mut rota = Rota::default();
-    (0..count).map(move |number| drawn(&mut rota, earlier, space, 1, number))
+    let mut strategies = StrategySchedule::default();
+    (0..count).map(move |number| drawn(&mut strategies, earlier, space, 1, number))
 }
 
 fn hunt(space: &SearchSpace) -> impl Iterator<Item = Schedule> {
@@ -347,14 +347,18 @@ fn liveness_gives_way_once_it_has_tried_each_fault() {
 
 #[test]
 fn a_run_that_would_not_end_in_time_leaves_its_turn_to_a_shorter_one() {
-    let (space, earlier, mut rota) = (of_five(), EarlierRuns::default(), Rota::default());
+    let (space, earlier, mut strategies) = (of_five(), EarlierRuns::default(), StrategySchedule::default());
     for number in 0..50 {
-        let (schedule, _) = next(&mut rota, &earlier, &space, (1, number), 13_000).unwrap();
+        let (schedule, _) = next(&mut strategies, &earlier, &space, (1, number), 13_000).unwrap();
         assert!(schedule.time_limit_ms <= Some(11_000), "{schedule:?}");
     }
-    assert_eq!(next(&mut rota, &earlier, &space, (1, 50), 5_000), None);
+    assert_eq!(next(&mut strategies, &earlier, &space, (1, 50), 5_000), None);
     // The long ones are then due, but only once each.
-    let strategies = (50..57).map(|number| drawn(&mut rota, &earlier, &space, 1, number).strategy.unwrap());
+    let strategies = (50..57).map(|number| {
+        drawn(&mut strategies, &earlier, &space, 1, number)
+            .strategy
+            .unwrap()
+    });
     assert_eq!(strategies.filter(|it| it == "late-messages").count(), 1);
 }
 

@@ -14,7 +14,7 @@ const USUAL_PERCENT: u64 = 120;
 
 /// The accounts of the strategies, by their names.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Rota(BTreeMap<String, Account>);
+pub struct StrategySchedule(BTreeMap<String, Account>);
 
 /// What a strategy has had, and what has come of it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -55,7 +55,7 @@ pub enum Lasted {
     Partly,
 }
 
-impl Rota {
+impl StrategySchedule {
     /// The strategies that have had a run.
     pub fn accounts(&self) -> impl Iterator<Item = (&str, Account)> {
         let had = self.0.iter().filter(|(_, it)| it.runs > 0);
@@ -156,20 +156,26 @@ mod tests {
     }
 
     /// Takes turns, `jobs` at a time. Each strategy's runs take so many seconds, whatever was planned. Returns whose turns they were.
-    fn take(rota: &mut Rota, weights: [f64; 3], seconds: [u64; 3], jobs: usize, turns: usize) -> Vec<usize> {
+    fn take(
+        strategies: &mut StrategySchedule,
+        weights: [f64; 3],
+        seconds: [u64; 3],
+        jobs: usize,
+        turns: usize,
+    ) -> Vec<usize> {
         let (shares, mut running) = (shares(weights), Vec::new());
         Vec::from_iter((0..turns).map(|_| {
-            let at = rota.order(&shares, LOAD_MS)[0];
+            let at = strategies.order(&shares, LOAD_MS)[0];
             let charge = Charge {
                 strategy: shares[at].0,
                 load_ms: LOAD_MS,
-                expected_ms: rota.expected_ms(shares[at].0, LOAD_MS),
+                expected_ms: strategies.expected_ms(shares[at].0, LOAD_MS),
             };
-            rota.begin(&shares, LOAD_MS, charge);
+            strategies.begin(&shares, LOAD_MS, charge);
             running.push((charge, seconds[at] * 1_000));
             if running.len() == jobs {
                 let (charge, ms) = running.remove(0);
-                rota.settle(charge, Some((ms, Lasted::Fully)));
+                strategies.settle(charge, Some((ms, Lasted::Fully)));
             }
             at
         }))
@@ -178,37 +184,39 @@ mod tests {
     #[test]
     fn seconds_follow_the_weights_however_long_the_runs_are() {
         for jobs in [1, 5] {
-            let mut rota = Rota::default();
-            take(&mut rota, [3.0, 1.0, 1.0], [12, 60, 3], jobs, 1_000);
-            let all: u64 = rota.accounts().map(|it| it.1.ms).sum();
-            let percents = rota
+            let mut strategies = StrategySchedule::default();
+            take(&mut strategies, [3.0, 1.0, 1.0], [12, 60, 3], jobs, 1_000);
+            let all: u64 = strategies.accounts().map(|it| it.1.ms).sum();
+            let percents = strategies
                 .accounts()
                 .map(|it| (it.1.ms as f64 * 100.0 / all as f64).round());
             for (percent, expected) in percents.zip([60.0, 20.0, 20.0]) {
-                assert!((percent - expected).abs() <= 1.0, "{rota:?}");
+                assert!((percent - expected).abs() <= 1.0, "{strategies:?}");
             }
-            assert_eq!(rota.expected_ms("b", LOAD_MS), 60_000);
+            assert_eq!(strategies.expected_ms("b", LOAD_MS), 60_000);
         }
     }
 
     #[test]
-    fn a_stored_rota_goes_on_where_it_has_stopped() {
-        let night = |rota: &mut Rota, turns| take(rota, [3.0, 1.0, 1.0], [12, 60, 3], 1, turns);
-        let mut rota = Rota::default();
-        let first = night(&mut rota, 7);
-        let mut stored = serde_json::from_str(&serde_json::to_string(&rota).unwrap()).unwrap();
+    fn a_stored_strategy_schedule_goes_on_where_it_has_stopped() {
+        let night = |strategies: &mut StrategySchedule, turns| {
+            take(strategies, [3.0, 1.0, 1.0], [12, 60, 3], 1, turns)
+        };
+        let mut strategies = StrategySchedule::default();
+        let first = night(&mut strategies, 7);
+        let mut stored = serde_json::from_str(&serde_json::to_string(&strategies).unwrap()).unwrap();
         assert_eq!(
             [first, night(&mut stored, 30)].concat(),
-            night(&mut Rota::default(), 37)
+            night(&mut StrategySchedule::default(), 37)
         );
     }
 
     #[test]
     fn a_strategy_that_is_new_to_an_old_hunt_gets_only_its_share() {
         let old = r#"{"a": {"episodes": 900, "ms": 9000000}, "b": {"episodes": 900, "ms": 9000000}}"#;
-        let mut rota: Rota = serde_json::from_str(old).unwrap();
-        rota.count_ended_runs_as_turns();
-        assert_eq!(take(&mut rota, [1.0; 3], [12; 3], 1, 6), [0, 1, 2, 0, 1, 2]);
-        assert_eq!(rota.turns("a"), 902);
+        let mut strategies: StrategySchedule = serde_json::from_str(old).unwrap();
+        strategies.count_ended_runs_as_turns();
+        assert_eq!(take(&mut strategies, [1.0; 3], [12; 3], 1, 6), [0, 1, 2, 0, 1, 2]);
+        assert_eq!(strategies.turns("a"), 902);
     }
 }

@@ -18,8 +18,8 @@ const NAMED_MAX: usize = 4;
 fn established<'a>(run: &'a Report<'_>) -> Vec<(&'a FaultEvent, u64)> {
     let faults = run.history.faults.iter().filter(|it| injected(it));
     let mut faults =
-        Vec::from_iter(faults.filter_map(|it| Some((it, run.clues.passed_without(it.value.id)?))));
-    faults.sort_by_key(|(it, _)| struck_us(&run.clues, it));
+        Vec::from_iter(faults.filter_map(|it| Some((it, run.cause_files.passed_without(it.value.id)?))));
+    faults.sort_by_key(|(it, _)| struck_us(&run.cause_files, it));
     faults
 }
 
@@ -30,7 +30,7 @@ pub(crate) fn cause(run: &Report<'_>) -> Option<String> {
         return None;
     }
     let named = faults.iter().take(NAMED_MAX);
-    let mut named = Vec::from_iter(named.map(|(it, _)| words::with_event(&run.clues, it)));
+    let mut named = Vec::from_iter(named.map(|(it, _)| words::with_event(&run.cause_files, it)));
     if let more @ 1.. = faults.len() - named.len() {
         named.push(format!("and {}", display::counted(more as u64, "more fault")));
     }
@@ -38,7 +38,7 @@ pub(crate) fn cause(run: &Report<'_>) -> Option<String> {
 }
 
 /// What stands below the headline of a violation: the state of the nodes, and what is known of the cause.
-pub(crate) fn standing(run: &Report<'_>) -> Option<String> {
+pub(crate) fn cause_confidence(run: &Report<'_>) -> Option<String> {
     // The script of an SQL test case says whether it has a crash.
     let is_sql = run
         .main_check()
@@ -89,7 +89,7 @@ fn proof(run: &Report<'_>) -> Option<String> {
     }
     // A test case may record a crash only as a restart.
     let has_faults = all > 0 || run.history.operations().any(|it| it.f == RESTART);
-    let text = match (has_faults, &run.clues.shrunk) {
+    let text = match (has_faults, &run.cause_files.shrunk) {
         (true, Some(folder)) => {
             let folder = display::printable(folder);
             return Some(format!(
@@ -101,7 +101,7 @@ fn proof(run: &Report<'_>) -> Option<String> {
         (true, None) if run.plan.is_none() => "The cause is not established.",
         (false, _) => "The run failed although no fault was injected.",
         (true, None) if run.summary.facts.contains_key(SHRUNK_PLAN) => "This plan is shrunk already.",
-        (true, None) if run.clues.cause.is_some() => {
+        (true, None) if run.cause_files.cause.is_some() => {
             "The cause is not established: this run is shrunk, but has no passing run to compare with. `partita shrink` tries again."
         }
         (true, None) if run.first_step().is_some() => {
