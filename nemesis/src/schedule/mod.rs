@@ -11,6 +11,7 @@ use std::time::Duration;
 use partita_generator::faults::PlannedFault;
 use partita_generator::milestone::Milestone;
 use partita_generator::possible_fault::FaultRole;
+use partita_generator::reaction::Reaction;
 use partita_history::{FaultOutcome, FaultPhase, FaultValue};
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
@@ -185,7 +186,9 @@ impl ScheduledFault {
             return;
         };
         let due = self.start + Duration::from_millis(self.planned.at_ms);
-        if stopped_before(&mut stop, due).await {
+        let lead_time = Reaction::of(&self.planned.settings).map_or(Duration::ZERO, Reaction::lead_time);
+        let announced = self.start + Duration::from_millis(self.planned.at_ms).saturating_sub(lead_time);
+        if stopped_before(&mut stop, announced).await {
             return;
         }
         let at = Failpoint::of(&self.planned.settings);
@@ -214,6 +217,9 @@ impl ScheduledFault {
             what: what + &settings,
             ..self.value(FaultPhase::Planned, began)
         });
+        if !lead_time.is_zero() && stopped_before(&mut stop, due).await {
+            return self.skip(began, "the run ended before it began".into());
+        }
 
         let context = &self.nemesis.context;
         let named = fault::named_group(fault, &self.planned.settings);
