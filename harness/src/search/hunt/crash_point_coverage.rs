@@ -4,7 +4,7 @@ use partita_history::printable;
 use partita_nemesis::crash_points::CrashPoints;
 use serde::Serialize;
 
-/// So many crash points are named in the text.
+/// The most crash points that the text names.
 const NAMED_MAX: usize = 8;
 
 #[derive(Debug, Default, Serialize)]
@@ -14,7 +14,7 @@ pub(crate) struct CrashPointCoverage {
     /// The faults under which each is to be visited.
     faults: Vec<String>,
     not_visited: Vec<String>,
-    /// Those that lack a side or a fault.
+    /// The crash points that lack a side or a fault.
     partly_visited: Vec<String>,
     /// Whether there are more than a hunt keeps.
     is_truncated: bool,

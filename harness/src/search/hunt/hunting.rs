@@ -52,7 +52,7 @@ pub(crate) struct Finding {
     pub(crate) seconds: f64,
     pub(crate) outcome: FinishedRun,
     pub(crate) plan: Plan,
-    /// That of its first violation that is not known.
+    /// The signature of the run's first violation that is not suppressed.
     pub(crate) signature: Signature,
     /// Whether it was shrunk already.
     pub(crate) is_sorted: bool,
@@ -60,18 +60,18 @@ pub(crate) struct Finding {
 
 /// How a run ended, for progress output.
 pub(crate) enum RunEnd<'a> {
-    /// It finished: its schedule, its verdict in the hunt, and the number of new observations.
+    /// The run finished: its schedule, its verdict in the hunt, and the number of new observations.
     Ended(&'a Schedule, Verdict, usize),
-    /// It has shown this case, and whether that will be shrunk.
+    /// The run has shown this case, and whether that will be shrunk.
     Violated(&'a Case, bool),
     Shrunk(&'a Case),
     /// The cluster did not recover in time, which is no violation for this reason.
     Late(&'a str),
-    /// It has ended with the verdict *unknown*.
+    /// The run has ended with the verdict *unknown*.
     Unjudged(&'a FinishedRun),
     /// The system refused its padded values, in this way.
     SmallValuesOnly(&'a str),
-    /// It ended with a harness failure.
+    /// The run ended with a harness failure.
     Broke(&'a anyhow::Error),
 }
 
@@ -111,7 +111,7 @@ impl Planned {
 
 struct Ran {
     ended: Result<Finished, Broken>,
-    /// Its real time, without the repeats.
+    /// The run's real time, without the repeats.
     took: Duration,
     /// Why its violation does not count, after the repeats.
     unconfirmed: Option<String>,

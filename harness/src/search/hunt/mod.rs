@@ -223,7 +223,7 @@ impl Hunt {
         Ok(hunt)
     }
 
-    /// The same hunt, with only the faults that are possible on its hosts.
+    /// Restricts the hunt to the faults that are possible on its hosts.
     pub(crate) fn with_possible_faults(self) -> Result<Hunt, Failure> {
         if self.plan.placement.hosts().is_empty() {
             return Ok(self);
@@ -356,7 +356,7 @@ impl Hunt {
         self.past_known(options)
     }
 
-    /// The same request, for a run that no suppressed violation ends while something is left to judge.
+    /// Changes a request so that no suppressed violation ends its run while something is left to judge.
     fn past_known(&self, mut request: RunRequest) -> RunRequest {
         if self.plan.is_sql() {
             return request;

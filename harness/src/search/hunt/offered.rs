@@ -15,7 +15,7 @@ use crate::run::clients::maintenance;
 #[derive(Debug, Default, Serialize)]
 pub(crate) struct Unused {
     pub(crate) never_called: Vec<String>,
-    /// Those that were called, but always in vain.
+    /// The functions that were called, and never succeeded.
     pub(crate) never_ok: Vec<String>,
     pub(crate) never_drawn: Vec<String>,
 }

@@ -19,7 +19,7 @@ const JUST_AFTER_NS: u64 = 1_000_000_000;
 /// Only what was confirmed counts. What no run could see is `None`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Reached {
-    /// Those after a cluster's first.
+    /// The elections after each cluster's first.
     pub(super) elections: Option<u64>,
     /// Terms with several candidates.
     contested_elections: Option<u64>,

@@ -16,7 +16,7 @@ const MEMORY: f64 = 0.96;
 const BUSY: f64 = 0.8;
 /// No run begins while more than this share is in use.
 const FULL: f64 = 0.95;
-/// So many times what a run takes on average must be free for another. Those that run still grow.
+/// Another run begins only if there is room for this many average runs, since the runs under way still grow.
 const SPARE_RUNS: f64 = 3.0;
 /// For each core: the most runs until one has ended, since a cluster may be idle while it starts; and the most ever.
 const FIRST_PER_CORE: usize = 2;
@@ -34,7 +34,7 @@ struct Reading {
 #[derive(Debug)]
 struct Limit {
     cores: usize,
-    /// It falls when runs starve, and rises by one with each that does not.
+    /// The most runs at a time. It falls when runs starve, and rises by one with each run that does not.
     ceiling: usize,
     /// Sums over the readings, in which older ones weigh less.
     running: f64,
@@ -61,7 +61,7 @@ impl Limit {
         }
     }
 
-    /// So many runs have run since the last reading.
+    /// Takes in a reading. `running` counts the runs that were under way since the last one.
     fn note(&mut self, reading: Reading, running: usize) {
         self.free = reading.free;
         if running == 0 {

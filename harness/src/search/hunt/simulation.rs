@@ -28,7 +28,7 @@ pub(crate) struct Simulated {
     pub(crate) seeds: u64,
     pub(crate) elections: u64,
     pub(crate) operations: u64,
-    /// Those of the simulation alone.
+    /// The verdict of the simulation alone.
     pub(crate) verdict: Verdict,
     pub(crate) reason: String,
     pub(crate) not_tested: Vec<String>,

@@ -19,7 +19,7 @@ use crate::triage::trigger::{Need, Trigger, with_milder, with_milder_faults};
 /// A run that shows a case again weighs as much as so many that had its needs, and did not.
 const COST_OF_A_REPEAT: u32 = 6;
 
-/// It starts afresh when a hunt is resumed, since a bug may have been mended meanwhile.
+/// Steering starts afresh when a hunt is resumed, since a bug may have been mended meanwhile.
 #[derive(Default)]
 pub(super) struct Steering {
     /// The needs that violations have had, each with the position of its first case.

@@ -42,7 +42,7 @@ const DAMAGE_RUN_TIMES: u64 = 2;
 /// In one of so many runs, a single damage lingers instead. NATS deletes a damaged stream only after half a minute.
 const LINGERS_ONE_IN: u64 = 2;
 const LINGERING_MS: u64 = 40_000;
-/// So many files are damaged at once then, as there is time for only one try.
+/// The number of files that such a run damages at once, as there is time for only one try.
 const FILES_AT_ONCE: i64 = 4;
 
 /// A fault in one shape.

@@ -37,13 +37,13 @@ const LOG_KEEPING_RATE: f64 = 5.0;
 /// What can be done at a milestone.
 #[derive(Clone, Copy)]
 enum Strike {
-    /// Its node must find all that it needs on its disk.
+    /// The node of the milestone restarts, and must find all that it needs on its disk.
     Restart,
     /// No node keeps anything in memory for the others.
     RestartAll,
-    /// Its node becomes the leader. Many systems show clients no other node's state.
+    /// The node of the milestone becomes the leader. Many systems show clients no other node's state.
     Elect,
-    /// The same as `RestartAll`, by the hardest crash.
+    /// All nodes restart after the hardest crash.
     CrashAll,
     DeposeLeader,
     /// All nodes rewrite their files, so that the next restart or transfer begins from those.

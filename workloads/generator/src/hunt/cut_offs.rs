@@ -30,7 +30,7 @@ struct Round {
     elections: Range<f64>,
 }
 
-/// They take turns in this order.
+/// The rounds take turns in this order.
 #[rustfmt::skip]
 const ROUNDS: [Round; 8] = [
     // A deposed leader may answer reads until it resigns.
@@ -80,7 +80,7 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
 }
 
 impl Round {
-    /// Its faults, if it begins at `at_ms`, which then is the time for the next.
+    /// The round's faults, if it begins at `at_ms`, which then is the time for the next.
     fn faults(&self, rng: &mut Random, election_ms: u64, at_ms: &mut u64) -> Vec<PlannedFault> {
         let time = |rng: &mut Random, elections| in_elections(rng, elections, election_ms);
         let began_ms = *at_ms;

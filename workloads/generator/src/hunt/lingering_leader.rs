@@ -19,14 +19,14 @@ use crate::settings::Value;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Way {
     SlowClock,
-    /// The same for a system whose elections are slow. Early runs only guess their length, and a round that ends too soon shows nothing.
+    /// A slow clock in a longer round, for a system whose elections are slow. Early runs only guess their length, and a round that ends too soon shows nothing.
     SlowClockForLong,
     Transfer,
     /// Some leaders never resign by themselves.
     Nothing,
 }
 
-/// They take turns in this order, each with the faults that it needs.
+/// The ways take turns in this order, each with the faults that it needs.
 const WAYS: [(Way, &[&str]); 4] = [
     (Way::SlowClockForLong, &["clock-skew"]),
     (Way::Transfer, &["transfer", "delay"]),

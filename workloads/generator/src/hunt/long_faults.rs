@@ -11,7 +11,7 @@ use crate::possible_fault::{FaultRole, PossibleFault};
 
 /// How many kinds of long faults a run in virtual time has at most.
 const KINDS: usize = 8;
-/// Their lengths, and the rest before each, in percent of an ordinary run. By default that gives 7 to 40 s.
+/// The lengths of the faults, and the rest before each, in percent of an ordinary run. By default that gives 7 to 40 s.
 const LENGTHS_PERCENT: [u64; 4] = [70, 70, 150, 400];
 const REST_PERCENT: u64 = 30;
 

@@ -46,7 +46,7 @@ const MARGIN_MS: u64 = 2_000;
 /// The greatest time that every fault takes as a setting.
 const SLOWDOWN_MS_MAX: u64 = 5_000;
 
-/// Its seconds for each second of the other strategies. Without a promise it can only measure.
+/// This strategy's seconds for each second of the other strategies. Without a promise it can only measure.
 pub(super) fn weight(space: &SearchSpace) -> f64 {
     if space.liveness.is_some_and(|it| it.is_promised) {
         0.4
@@ -55,7 +55,7 @@ pub(super) fn weight(space: &SearchSpace) -> f64 {
     }
 }
 
-/// Those that this hunt can have.
+/// The lasting faults that this hunt can have.
 fn holds(space: &SearchSpace) -> Vec<(&PossibleFault, &'static str, u64)> {
     let has_leader = space.liveness.is_some_and(|it| it.has_leader);
     let faults = space

@@ -17,13 +17,13 @@ use crate::settings::Value;
 
 /// The sizes that take turns, if the target allows them. Two voters are one demotion away from every shortcut.
 const SIZES: [usize; 6] = [2, 3, 1, 2, 4, 3];
-/// These turns have the first three sizes.
+/// The number of turns that have the first value of each variable. They go through the first three sizes.
 const USUAL_TURNS: u64 = 3;
 /// In elections: how long a role lasts, how long a change may take, and the time between rounds.
 const LASTING: Range<f64> = 2.5..3.0;
 const CHANGING: Range<f64> = 0.5..1.0;
 const REST: Range<f64> = 1.0..1.5;
-/// So much longer a sync or a message takes, which widens the moments between two steps of a node.
+/// The delay of a sync or a message, which widens the moments between two steps of a node.
 const SLOWER_MS: i64 = 30;
 /// While a sync takes so long, a leader makes two changes.
 const BATCH_MS: u64 = 250;

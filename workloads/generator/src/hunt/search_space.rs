@@ -35,7 +35,7 @@ pub enum Focus {
 pub struct SearchSpace {
     /// The possible numbers of nodes, the smallest first, each with the faults that such a cluster can have.
     pub clusters: Vec<(usize, Vec<PossibleFault>)>,
-    /// The same for the sizes that few runs have, since few systems are deployed so: one, two and four nodes.
+    /// The faults for the sizes of clusters that few runs have, since few systems are deployed so: one, two and four nodes.
     pub rare_clusters: Vec<(usize, Vec<PossibleFault>)>,
     /// The names of the nodes of the largest cluster.
     pub names: Vec<String>,

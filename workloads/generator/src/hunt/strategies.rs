@@ -44,9 +44,9 @@ struct Strategy {
 type Draw = fn(&mut Random, &SearchSpace, &Turn) -> Option<Schedule>;
 
 enum Weight {
-    /// So many seconds in a round of a hunt with this focus, and none with any other.
+    /// The strategy's seconds in a round, by the focus of the hunt. With any other focus it gets none.
     Seconds(&'static [(Focus, u8)]),
-    /// So many times the seconds of the whole round, so that its share does not depend on which strategies are possible.
+    /// A multiple of the seconds of the whole round, so that its share does not depend on which strategies are possible.
     Rounds(fn(&SearchSpace) -> f64),
 }
 

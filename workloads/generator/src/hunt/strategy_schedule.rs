@@ -20,14 +20,14 @@ pub struct StrategySchedule(BTreeMap<String, Account>);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Account {
-    /// Its runs that have ended.
+    /// The strategy's runs that have ended.
     #[serde(rename = "episodes")]
     pub runs: u64,
-    /// Their real time.
+    /// The real time of those runs.
     pub ms: u64,
-    /// Those of them that had a violation.
+    /// The runs that had a violation.
     pub violated: u64,
-    /// Its runs that were drawn.
+    /// The runs that were drawn, whether or not they have ended.
     turns: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     owed_ms: Option<u64>,
@@ -47,11 +47,11 @@ pub struct Charge {
 /// How a run has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Lasted {
-    /// It has run to its end, so its time tells how long the next will take.
+    /// The run has reached its end, so its time tells how long the next will take.
     Fully,
-    /// It had a violation, and mostly ended at that.
+    /// The run had a violation, and mostly ended at that.
     UntilViolation,
-    /// It broke, or was cut short.
+    /// The run broke, or was cut short.
     Partly,
 }
 

@@ -12,7 +12,7 @@ use super::strategy_schedule::StrategySchedule;
 pub(super) const RARER: u32 = 4;
 /// After so many tries without a hit, a fault or a link is taken to be useless. A fault that needs a leader misses now and then.
 const TRIES: u64 = 4;
-/// So many of the latest elections are kept.
+/// The number of recent elections that are kept.
 const ELECTIONS_MAX: usize = 32;
 
 /// What runs have tried, and what that cost. A hunt stores it in `corpus.json`.

@@ -14,7 +14,7 @@ use crate::triage::trigger::STOP;
 const FUNCTIONS_MAX: usize = 5;
 /// The weight of the default workload, and that of one which hides no error, as multiples of all other workloads together.
 const MAIN_TIMES: [f64; 2] = [0.5, 0.5];
-/// The same for our own servers. Their defects are in the protocol, which treats all calls alike.
+/// Both weights on our own servers. Their defects are in the protocol, which treats all calls alike.
 const OUR_MAIN_TIMES: [f64; 2] = [2.5, 1.25];
 
 /// The name of the workload that consists of test cases, if one fits, and the others besides the plan's own.
