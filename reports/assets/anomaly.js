@@ -25,16 +25,30 @@ function anomalyView(anomaly, strips) {
   const light = (id, on) => { const group = groups.get(id); if (group) group.classList.toggle("lit", on); };
   const label = (id) => {
     const operation = find(id);
-    return operation ? [make("b", {}, operation.label), ` · ${processName(operation.process)}`] : [`operation ${id}`];
+    return operation ? [make("b", {}, operation.label), ` of ${processName(operation.process)}`] : [`operation ${id}`];
   };
   const brief = (id) => { const operation = find(id); return operation ? operation.short : `operation ${id}`; };
 
+  /** Opens the list of operations at one of them. With a key, the list has only that key's. */
+  const showInList = (operation, key) => {
+    shared.leaveView();
+    goTo(document.getElementById("history"));
+    if (key !== null) shared.searchKey(key);
+    if (operation) shared.setOperation(operation.id, "anomaly");
+  };
+  /** Why one operation must come before another. */
+  const reason = ({ before, after, kind, why }) => {
+    const [first, second] = [find(before), find(after)];
+    if (kind !== "real-time" || !(first?.at[1] < second?.at[0]) || first.at[1] === null) return [label(before), " must come before ", label(after), `: ${why}`];
+    const at = (operation, end) => (anomaly.timed ? `${clock(operation.time[end])} s` : `event ${operation.at[end]}`);
+    return [label(before), ` ended at ${at(first, 1)}, before `, label(after), ` began at ${at(second, 0)}.`];
+  };
   const choose = (operation) => {
     const moment = operation.time[1] ?? operation.time[0];
     if (anomaly.timed) shared.setMoment(moment, "anomaly");
     groups.forEach((group, id) => group.classList.toggle("chosen", id === operation.id));
     told.replaceChildren(make("span", {}, describe(operation, anomaly.timed)), " ",
-      make("button", { type: "button", click: () => { shared.setOperation(operation.id, "anomaly"); goTo(document.getElementById("history")); } }, "Show in the list"));
+      make("button", { type: "button", click: () => showInList(operation, null) }, "Show in the list"));
   };
   const item = (id, sign, then, place) => make("li", {
     class: `${place > partial().steps.length ? "stuck" : ""} ${place > step() ? "later" : ""}`,
@@ -81,7 +95,7 @@ function anomalyView(anomaly, strips) {
       make("button", { type: "button", "aria-label": "Zoom out", click: () => zoomTo(state.zoom / 1.5) }, "−"),
       others > 0 && make("button", { type: "button", "aria-expanded": String(!state.folded), click: () => { state.folded = !state.folded; render(); } },
         state.folded ? `Show ${counted(others, "other client")}` : "Hide other clients"),
-      anomaly.key !== null && make("button", { type: "button", click: () => { shared.searchKey(anomaly.key); goTo(document.getElementById("history")); } }, "All operations on this key"),
+      anomaly.key !== null && make("button", { type: "button", click: () => showInList(anomaly.operations.findLast((it) => it.part === "culprit"), anomaly.key) }, "All operations on this key"),
     ]));
     if (focused) ([...tools.children].find((button) => button.textContent === focused) || tools.lastChild).focus();
   };
@@ -117,7 +131,7 @@ function anomalyView(anomaly, strips) {
     anomaly.revisions && revisionsView(anomaly.revisions),
     box, told,
     make("ol", { class: "reasons" }, anomaly.edges.map((edge, i) => make("li", {},
-      make("span", { class: "letter" }, letter(i)), anomaly.seen ? reasonView(edge) : make("span", {}, label(edge.before), " came before ", label(edge.after), `: ${edge.why}`)))),
+      make("span", { class: "letter" }, letter(i)), anomaly.seen ? reasonView(edge) : make("span", {}, reason(edge))))),
     anomaly.ledger && ledgerView(anomaly.ledger),
     anomaly.seen && seenView(anomaly.seen, anomaly.timed),
     make("div", { class: "beneath" }, tools, make("p", { class: "soft small" }, caption(anomaly, strips))),
@@ -152,6 +166,9 @@ function severityView(severity, key) {
     make("ul", { class: "sizes" }, severity.sizes.map((size) => make("li", {}, size))),
     chips.length > 0 && make("ul", { class: "levels", "aria-label": "Guarantees, the strongest first" },
       key !== null && make("li", {}, `On key ${key} alone, unless “across keys”:`), broken, chips),
+    severity.levels.filter((level) => level.answer === "unknown").map((level) => make("p", { class: "small soft" }, `? ${level.name} is undecided here: ${level.why}.`)),
+    severity.levels.some((level) => level.answer === "unknown")
+      && make("p", { class: "small soft" }, "These are quick tests beside the violation. A check with --consistency has rules of its own, and may decide more."),
     chips.length > 0 && make("details", { class: "small" },
       make("summary", {}, "What these guarantees mean and how they were violated"),
       make("dl", {}, severity.levels.map((level) => [
@@ -169,6 +186,7 @@ function caption(anomaly, strips) {
   const context = anomaly.operations.filter((operation) => operation.part === "context").length;
   if (anomaly.core_left_out > 0) parts.push(`${counted(anomaly.core_left_out, "more operation")} of the counterexample ${anomaly.core_left_out === 1 ? "is" : "are"} not drawn.`);
   if (context > 0) parts.push(`Grey: ${counted(context, "other operation")} on the same ${anomaly.seen ? "keys" : "key"}${anomaly.left_out > 0 ? `, ${whole(anomaly.left_out)} more not drawn` : ""}.`);
+  parts.push(anomaly.seen ? "Red: the transactions whose results show the anomaly." : "Red: the operation that revealed the violation.");
   if (anomaly.timed && strips && strips.length > 0) parts.push("Diamond: the node answered.");
   if (anomaly.faults.some((fault) => fault.certain > fault.from || fault.gone > fault.to)) parts.push("A fault began or ended somewhere in its dotted part.");
   if (anomaly.confirmed !== null) parts.push(anomaly.confirmed ? "Confirmed by a second checker, which tries every order." : "Not confirmed by the second checker, which tries every order.");

@@ -5,7 +5,7 @@ import { shared } from "./selection.mjs";
 /**
  * @typedef {{
  *   check: string, title: string, moment: number | null, follows: boolean, is_main: boolean, headline: string, detail: string | null,
- *   quote: string | null, anomaly: number | null, invariant: string | null,
+ *   quote: string | null, quote_title: string | null, anomaly: number | null, invariant: string | null,
  * }} Finding
  */
 
@@ -48,7 +48,8 @@ function linkedFinding({ findings, anomalies }, given) {
 
 /** @type {(page: Page, finding: Finding) => void} */
 export function chooseFinding(page, finding) {
-  shared.link({ finding: page.findings.indexOf(finding) + 1, anomaly: "", check: "", t: "", line: "", op: "", tab: "" });
+  shared.leaveView();
+  shared.link({ finding: page.findings.indexOf(finding) + 1, anomaly: "", check: "", t: "", line: "", step: "", op: "", tab: "" });
   shared.setFinding(finding);
 }
 
@@ -64,12 +65,12 @@ export function bannerView(page) {
     if (chosen) side.scrollTop = clamp(side.scrollTop, chosen.offsetTop + chosen.offsetHeight - side.clientHeight, chosen.offsetTop);
   });
   shared.on("address", (given) => shared.setFinding(linkedFinding(page, given)));
-  const more = page.anomalies_left_out > 0 && make("p", { class: "soft" }, `${counted(page.anomalies_left_out, "more violation")} in verdict.json.`);
-  const side = make("div", { class: "findings", role: "group", "aria-label": "Findings, in the order of time" }, buttons, more);
+  const more = page.findings_left_out && make("p", { class: "soft left-out" }, page.findings_left_out);
+  const side = make("div", { class: "findings", role: "group", "aria-label": "Findings, in the order of time" }, buttons);
   return make("header", { class: `banner ${page.verdict} ${page.weak ? "weak" : ""}` },
     make("div", { class: "told", tabindex: 0 },
       make("h1", {}, sign(page.verdict), make("span", { class: "word" }, page.word), make("span", { class: "name" }, page.brief.join(" · "))),
       page.weak && make("p", { class: "reason" }, prose(page.weak)),
       headline),
-    buttons.length > 0 && side);
+    buttons.length > 0 && make("div", { class: "listed" }, side, more));
 }

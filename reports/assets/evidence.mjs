@@ -20,7 +20,7 @@ function coverageView(page) {
   const gaps = [page.failover, ...page.why, ...page.gaps, ...(page.verdict === "valid" ? page.work.not_exercised : [])];
   return make("div", { class: "coverage" },
     sentencesView("What was tested", [...page.survived, passed.length > 0 ? `These checks passed: ${passed.join(", ")}.` : null]),
-    sentencesView("What was not", gaps.filter((it) => !page.headline.includes(it?.slice(1, -1) ?? ""))));
+    sentencesView("What was not tested", gaps.filter((it) => !page.headline.includes(it?.slice(1, -1) ?? ""))));
 }
 
 /**
@@ -50,6 +50,8 @@ export function evidenceView(page, nodes, rate) {
     const notes = [finding?.is_main ? page.cause_confidence ?? null : null, ...page.notes];
     view.replaceChildren(make("div", {},
       finding?.detail && !anomaly && make("p", { class: "story" }, prose(finding.detail)),
+      page.refusal && (!finding || isOutage) && [make("h2", {}, "The most frequent error of the calls that did not get through"), quoteView(page.refusal)],
+      finding?.quote_title && make("h2", {}, finding.quote_title),
       !(finding?.invariant && events) && quoteView(finding ? finding.quote : page.quote),
       !finding && coverageView(page),
       page.steps && make("dl", { class: "facts" }, make("dt", {}, "shrunk steps"), make("dd", {}, page.steps)),
@@ -59,9 +61,9 @@ export function evidenceView(page, nodes, rate) {
       page.shrunk && make("p", {}, make("a", { href: `./${encodeURIComponent(page.shrunk)}/report.html` }, "Open the shrunk run")),
       sentencesView("Notes", [anomaly ? finding?.detail ?? null : null, ...notes])));
     render();
-    // Python has the innermost call last.
+    // A log has its most telling line last, and so has a stack trace of Python.
     const quote = view.querySelector(".quote");
-    if (quote?.textContent?.startsWith("Traceback")) requestAnimationFrame(() => { quote.scrollTop = quote.scrollHeight; });
+    if (quote && (finding?.quote_title || quote.textContent?.startsWith("Traceback"))) requestAnimationFrame(() => { quote.scrollTop = quote.scrollHeight; });
   });
   shared.on("moment", () => drawing?.showCursor());
   return { view, render };

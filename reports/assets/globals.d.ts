@@ -52,7 +52,7 @@ type Timeline = {
   to: number;
   is_sample: boolean;
   measures: object;
-  faults: { nodes: string[]; certain: number; to: number; in_force: boolean; ends_nodes: boolean }[];
+  faults: { name: string; nodes: string[]; certain: number; to: number; in_force: boolean; ends_nodes: boolean }[];
   nodes: { node: string; stretches: { role: string; term: number | null; from: number; to: number; label?: string }[] }[];
   cut_off: [node: string, from: number, to: number][];
   /** Triples of time, commit index and applied index, with -1 for what is unknown. */
@@ -60,11 +60,10 @@ type Timeline = {
 };
 
 /** As far as the modules use it. `view/mod.rs` describes each member. */
-type Page = Record<"verdict" | "word" | "headline", string> & Record<"weak" | "failover" | "quote", string | null>
+type Page = Record<"verdict" | "word" | "headline", string> & Record<"weak" | "failover" | "quote" | "refusal" | "findings_left_out", string | null>
   & Partial<Record<"cause_confidence" | "shrunk" | "steps", string>> & Record<"brief" | "survived" | "why" | "gaps" | "notes", string[]> & {
   findings: import("./banner.mjs").Finding[];
   anomalies: Anomaly[];
-  anomalies_left_out: number;
   timeline: Timeline | null;
   replicated_log?: import("./replicated-log.mjs").ReplicatedLog;
   logs: import("./steps.mjs").Logs;

@@ -91,6 +91,8 @@ function historyFields(operations, change) {
 }
 
 const FIELD_NAMES = { text: "Text", key: "Key", client: "Client", f: "Operation", outcome: "Outcome", node: "Node", from: "From, s", to: "To, s" };
+/** The name of a field in the address, where the steps and the time range have the plain ones. */
+const fieldInAddress = (name) => `op-${name}`;
 
 function historyView(meta) {
   const holder = make("div", {}, make("p", { class: "soft" }, "Reading the operations …"));
@@ -127,8 +129,8 @@ function historyBrowser(operations) {
     fill: (cells, row) => fillOperation(operations, cells, at(row)),
     choose: (row) => {
       const i = at(row);
-      detail.replaceChildren(...operationDetail(operations, i));
       if (operations.meta.timed) shared.setMoment(operations.outcome[i] === 3 ? operations.begin[i] : operations.end[i], "history");
+      shared.setOperation(operations.ids ? operations.ids[i] : i, "history");
     },
   });
   const run = async () => {
@@ -139,40 +141,47 @@ function historyBrowser(operations) {
     found = result;
     list.setCount(found === null ? operations.count : found.length);
     told.textContent = found === null ? counted(operations.count, "operation") : `${whole(found.length)} of ${counted(operations.count, "operation")} match`;
-    if (awaited !== null && list.count > 0) { list.show(row(awaited)); awaited = null; }
+    showPlace(place);
     list.view.dataset.searchMs = (performance.now() - began).toFixed(1);
     list.view.dataset.searches = String(searching);
   };
-  const fields = historyFields(operations, () => { clearTimeout(typed); typed = setTimeout(run, TYPED_PAUSE_MS); });
-  const row = (place) => (found === null ? place : Math.min(lowerBound(found, place), found.length - 1));
-  let awaited = shared.state.moment === null ? null : lowerBound(operations.begin, shared.state.moment);
-  const showPlace = (place) => { if (list.count > 0) list.show(row(place)); else awaited = place; };
+  const linkFields = () => shared.link(Object.fromEntries(Object.entries(fields).map(([name, field]) => [fieldInAddress(name), field.value])));
+  const fields = historyFields(operations, () => { linkFields(); clearTimeout(typed); typed = setTimeout(run, TYPED_PAUSE_MS); });
+  /** Searches for what `value` gives for each field's name. */
+  const setFields = (value) => {
+    for (const [name, field] of Object.entries(fields)) field.value = value(name) ?? "";
+    linkFields();
+    clearTimeout(typed);
+    run();
+  };
+  /** The operation that the list stays at, or stays nearest to, whatever is searched. */
+  let place = shared.state.moment === null ? 0 : lowerBound(operations.begin, shared.state.moment);
+  const showPlace = (wanted) => {
+    place = wanted;
+    if (list.count > 0) list.show(found === null ? place : Math.min(lowerBound(found, place), found.length - 1));
+  };
   shared.on("moment", (time, source) => { if (source !== "history") showPlace(lowerBound(operations.begin, time)); });
   shared.on("operation", (id, source) => {
-    const place = rowOf(operations, id);
-    if (place < 0) { detail.replaceChildren(make("p", {}, `Operation ${whole(id)} is not among those in this page.`)); return; }
-    if (found !== null && found[row(place)] !== place) {
-      for (const field of Object.values(fields)) field.value = "";
-      clearTimeout(typed);
-      found = null;
-      list.setCount(operations.count);
-      run();
-    }
-    showPlace(place);
-    detail.replaceChildren(...operationDetail(operations, place));
+    const i = rowOf(operations, id);
+    if (i < 0) { detail.replaceChildren(make("p", {}, `Operation ${whole(id)} is not among those in this page.`)); return; }
+    if (!matches(operations, asked(operations, fields), i)) setFields(() => "");
+    if (source === "history") place = i;
+    else showPlace(i);
+    detail.replaceChildren(...operationDetail(operations, i));
     if (source === "address") goTo(document.getElementById("history"));
-    awaited = list.count > 0 ? null : place;
   });
-  shared.on("key", (key) => { for (const field of Object.values(fields)) field.value = ""; fields.key.value = key; run(); });
+  shared.on("key", (key) => setFields((name) => (name === "key" ? key : "")));
+  const followAddress = () => { detail.replaceChildren(); setFields((name) => shared.linked(fieldInAddress(name))); };
+  shared.on("address", followAddress);
   const stretch = operations.meta.timed && make("button", {
-    type: "button", click: () => { fields.from.value = shared.state.from.toFixed(6); fields.to.value = shared.state.to.toFixed(6); run(); },
+    type: "button", click: () => setFields((name) => (["from", "to"].includes(name) ? shared.state[name].toFixed(6) : fields[name].value)),
   }, "Only the time shown above");
-  const clear = make("button", { type: "button", click: () => { for (const field of Object.values(fields)) field.value = ""; run(); } }, "Clear");
+  const clear = make("button", { type: "button", click: () => setFields(() => "") }, "Clear");
   const shownFields = Object.entries(fields).filter(([name]) => (operations.meta.timed || (name !== "from" && name !== "to")) && (name !== "node" || operations.lists.node.length > 0) && (name !== "key" || operations.lists.key.length > 0 || operations.lists.f.includes("txn")));
   const form = make("form", { class: "fields", role: "search", "aria-label": "Search the operations", submit: (event) => event.preventDefault() },
     shownFields.map(([name, field]) => make("label", { class: `field-${name}` }, FIELD_NAMES[name], field)),
     make("div", { class: "buttons" }, stretch, clear));
-  requestAnimationFrame(run);
+  followAddress();
   // While its tab is hidden, the list has no height to scroll in.
   new ResizeObserver(() => list.show(list.active)).observe(list.view);
   return [form, told, list.view, detail];
@@ -190,6 +199,6 @@ function operationDetail(operations, i) {
   ];
   return [
     make("dl", { class: "facts" }, facts.filter(([, fact]) => fact !== "").map(([name, fact]) => [make("dt", {}, name), make("dd", {}, fact)])),
-    make("a", { href: `#op=${id}` }, "Link to this operation"),
+    make("a", { href: shared.address({ op: id, tab: "operations" }) }, "Link to this operation"),
   ];
 }

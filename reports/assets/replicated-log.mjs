@@ -7,10 +7,11 @@ import { shared } from "./selection.mjs";
  * @typedef {import("./log-table.mjs").NodeState} NodeState
  * @typedef {import("./log-table.mjs").Indexes} Indexes
  * @typedef {import("./banner.mjs").Finding} Finding
- * @typedef {[line: number, time: number | null, node: string, what: string, indexes: Indexes | null, isNotable: boolean, changed: NodeState[]]} PackedFrame
+ * @typedef {[line: number, time: number | null, node: string, what: string, indexes: Indexes | null, isNotable: boolean, isRead: boolean,
+ *   leftOut: number, changed: NodeState[]]} PackedFrame `leftOut` counts the events that are missing before it.
  * @typedef {ReturnType<typeof unpackFrames>[number]} Frame
  * @typedef {{
- *   term_word: string, ballots: string[], events: number, invariants: {name: string, lines: number[]}[], frames: string,
+ *   term_word: string, ballots: string[], invariants: {name: string, lines: number[]}[], frames: string,
  *   trail: [line: number | null, sentence: string][], trail_of: number | null, followed: number | null, notes: string[],
  * }} ReplicatedLog
  */
@@ -33,10 +34,10 @@ export function shortenBallots({ replicated_log: log, findings }) {
 function unpackFrames(log, packed) {
   /** @type {Map<string, NodeState>} */
   const states = new Map();
-  return packed.map(([line, time, node, what, indexes, isNotable, changed]) => {
+  return packed.map(([line, time, node, what, indexes, isNotable, isRead, leftOut, changed]) => {
     const before = states.get(node);
     for (const state of changed) states.set(state.node, state);
-    return { line, time, node, what: withBallots(log, what), indexes, isNotable, change: before && [before, states.get(node) ?? before], states: [...states.values()] };
+    return { line, time, node, what: withBallots(log, what), indexes, isNotable, isRead, leftOut, change: before && [before, states.get(node) ?? before], states: [...states.values()] };
   });
 }
 
@@ -63,14 +64,15 @@ function statesAt({ timeline: line, replicated_log: log }, frame, moment, hasLog
     const own = traced.get(node);
     if (!line) return /** @type {NodeState} */ (own);
     const status = statusAt(line, node, moment);
-    const isDown = status.role === "down" || line.faults.some((it) => it.ends_nodes && it.in_force && it.nodes.includes(node) && it.certain <= moment && moment < it.to);
+    const faults = line.faults.filter((it) => it.in_force && it.nodes.includes(node) && it.certain <= moment && moment < it.to);
+    const stopped = faults.some((it) => it.ends_nodes) ? "down" : faults.some((it) => it.name === "pause") ? "paused" : undefined;
     const isCutOff = line.cut_off.some(([name, from, to]) => name === node && from <= moment && moment < to);
-    const trouble = isDown ? "down" : isCutOff ? "cut off" : undefined;
+    const trouble = stopped ?? (isCutOff ? "cut off" : status.role === "down" ? "no status" : undefined);
     const hasRole = typeof own?.term === "number" || Boolean(log?.ballots.length);
     const hasPosition = hasLogs || (own?.commit ?? own?.applied ?? null) !== null;
     const { role, term } = (hasRole && own) || status;
     const { commit, applied, said } = hasPosition && own ? own : status;
-    return { ...status, ...own, role: isDown || role === "up" ? null : role, term, commit, applied, said, trouble };
+    return { ...status, ...own, role: stopped === "down" || role === "down" || role === "up" ? null : role, term, commit, applied, said, trouble };
   });
 }
 
@@ -85,8 +87,8 @@ function framesCaption(log, frames, isFollowed) {
     "A trace does not show when a leader steps down.",
     frames.some((frame) => frame.states.some((it) => it.odd)) && "≠ has another command than the others.",
     log.ballots.length > 0 && `Ballots are named in their order: B1 is ${log.ballots[0]}.`,
-    isFollowed && "The shaded index is that of the missed write.",
-    frames.length < log.events && `Of ${counted(log.events, "event")}, ${whole(frames.length)} are here, above all elections, restarts and those near a finding.`,
+    isFollowed && "The shaded index is that of the entry that is followed below.",
+    frames.some((it) => it.leftOut > 0) && "The page has only a part of the trace, and the steps show where events are left out.",
   ].filter(Boolean).join(" ");
 }
 
@@ -108,11 +110,13 @@ export function replicatedLogView(page) {
     const { line } = shared.state;
     const moment = shared.state.moment ?? shared.state.end;
     const exact = byLine.get(line);
-    const frame = exact ?? frames.findLast((it) => it.time === null || it.time < moment);
+    const at = frames.findLastIndex((it) => it.time === null || it.time < moment || moment >= shared.state.end);
+    const frame = exact ?? frames[at];
     const states = statesAt(page, frame, moment, frames.at(-1)?.states.some((it) => it.log) ?? false);
     const isEmpty = frames.length === 0 && !timeline?.progress.length && !timeline?.nodes.some((it) => it.stretches.some(({ role }) => role === "leader"));
     [view.hidden, title.hidden, picture.hidden] = [isEmpty && !log, isEmpty, isEmpty];
-    title.textContent = exact ? `The nodes after line ${exact.line} of the trace` : `The nodes at ${clock(moment)} s`;
+    const age = frame && frames[at + 1]?.leftOut > 0 ? `, with their logs as of line ${frame.line} of the trace (the next events are left out)` : "";
+    title.textContent = exact ? `The nodes after line ${exact.line} of the trace` : `The nodes at ${clock(moment)} s${age}`;
     const prefix = log?.ballots.length ? "B" : "";
     picture.replaceChildren(logTable(states, exact, { followed: isFollowed ? log?.followed ?? null : null, singled, word: log?.term_word || "term", prefix }));
     const focus = /** @type {HTMLElement | null} */ (picture.querySelector(".touched") ?? picture.querySelector(".followed") ?? picture.querySelector(".differs"));

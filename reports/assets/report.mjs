@@ -91,7 +91,7 @@ async function start() {
     const operations = await readOperations(page.history, embedded("operations"));
     [rate, charts, history].forEach((it) => it?.use(operations));
   });
-  if (/[#&]op=/.test(location.hash)) shared.followAddress();
+  if (shared.linked("op")) shared.followAddress();
   note("read");
 }
 

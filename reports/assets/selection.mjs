@@ -7,11 +7,23 @@ const selection = { from: 0, to: 0, end: 0, moment: /** @type {number | null} */
 /** @type {Record<Change, Function[]>} */
 const selectionListeners = { stretch: [], moment: [], operation: [], key: [], finding: [], reveal: [], address: [] };
 let linked = new URLSearchParams(location.hash.slice(1));
+/** While the page follows its address, it must not change it. And the next change after `leaveView` gets an entry in the history. */
+let [isFollowing, isLeaving] = [false, false];
 
 /** @type {(change: Change, ...what: unknown[]) => void} */
 const announce = (change, ...what) => selectionListeners[change].forEach((listener) => listener(...what));
 /** @type {(seconds: number) => number} */
 const toMicroseconds = (seconds) => Number(seconds.toFixed(6));
+
+/** @type {(values: Record<string, string | number>) => URLSearchParams} The address with these values, and without the empty ones. */
+function linkedWith(values) {
+  const changed = new URLSearchParams(linked);
+  for (const [name, value] of Object.entries(values)) {
+    if (value === "") changed.delete(name);
+    else changed.set(name, String(value));
+  }
+  return changed;
+}
 
 export const shared = {
   state: selection,
@@ -26,15 +38,26 @@ export const shared = {
    * @param {Record<string, string | number>} values
    */
   link(values) {
-    for (const [name, value] of Object.entries(values)) {
-      if (value === "") linked.delete(name);
-      else linked.set(name, String(value));
-    }
+    const changed = linkedWith(values);
+    if (isFollowing || String(changed) === String(linked)) return;
+    linked = changed;
     try {
-      history.replaceState(null, "", `#${linked}`);
+      history[isLeaving ? "pushState" : "replaceState"](null, "", `#${linked}`);
     } catch {
       // Where the page may not change its address, it does without.
     }
+    isLeaving = false;
+  },
+
+  /** @type {(values: Record<string, string | number>) => string} The address of the present view, with these changes. */
+  address: (values) => `#${linkedWith(values)}`,
+  /** @param {string} name */
+  linked: (name) => linked.get(name) ?? "",
+
+  /** Whatever the caller changes next is another view, from which the browser's Back returns. */
+  leaveView() {
+    isLeaving = true;
+    queueMicrotask(() => { isLeaving = false; });
   },
 
   /** @type {(from: number, to: number) => void} */
@@ -64,7 +87,7 @@ export const shared = {
       const half = (selection.to - selection.from) / 2;
       shared.setStretch(time - half, time + half);
     }
-    if (source !== "finding") shared.link({ t: toMicroseconds(time), line: line ?? "" });
+    if (source !== "finding") shared.link({ t: toMicroseconds(time), line: line ?? "", step: "" });
     announce("moment", time, source);
   },
 
@@ -84,24 +107,21 @@ export const shared = {
     const given = new URLSearchParams(location.hash.slice(1));
     linked = new URLSearchParams(given);
     const [from, to, moment, line, operation] = ["from", "to", "t", "line", "op"].map((name) => Number.parseFloat(given.get(name) ?? ""));
+    isFollowing = true;
     announce("address", given);
     if (Number.isFinite(from + to)) shared.setStretch(from, to);
     else shared.setStretch(0, selection.end);
     if (Number.isFinite(moment)) shared.setMoment(moment, "address", Number.isInteger(line) ? line : null);
-    if (Number.isInteger(operation)) shared.setOperation(operation, Number.isFinite(moment) ? "time" : "address");
+    if (Number.isInteger(operation)) shared.setOperation(operation, Number.isFinite(moment) || given.has("tab") ? "time" : "address");
+    isFollowing = false;
   },
 };
 
 /**
- * Brings a part of the page into view, and the keyboard to it. The browser's Back returns from there.
+ * Brings a part of the page into view, and the keyboard to it.
  * @param {HTMLElement} element
  */
 export function goTo(element) {
-  try {
-    if (navigator.userActivation?.isActive) history.pushState(null, "");
-  } catch {
-    // As above.
-  }
   announce("reveal", element);
   element.scrollIntoView({ block: "nearest" });
   element.focus({ preventScroll: true });

@@ -11,18 +11,21 @@ import { shared } from "./selection.mjs";
  *   lanes?: string[], states?: import("./traffic.mjs").LaneState[]}} Logs
  * @typedef {{from: number, to: number, fate: string, took_us: number | null, is_arrival: boolean, is_foldable: boolean}} Route
  * @typedef {{levels: [line: number, kind: string][], routes: Route[]}} Details
- * @typedef {{time: number | null, source: string, text: string, kind: string, route?: Route, line?: number}} Step `line` is that of the trace.
+ * @typedef {{time: number | null, source: string, text: string, kind: string, route?: Route, line?: number, finding?: Finding}} Step
+ *   `line` is that of the trace, and `finding` is the violation that the step stands for.
  */
 
-const OTHER_SOURCES = ["fault", "violation", "message", "stall"];
+const OTHER_SOURCES = ["fault", "gap", "message", "stall"];
+/** The kinds of steps that are about no single node. */
+const OF_ALL_NODES = [...OTHER_SOURCES, "violation"];
 const MAIN_KINDS = ["fault", "violation", "operation", "notable", "marked"];
 const MAIN = "main steps";
 /** What can be chosen, and the kinds of steps that it leaves. Faults and violations always stay. */
 const STEP_FILTERS = new Map([
   [MAIN, MAIN_KINDS],
-  ["all", [...MAIN_KINDS, "event", "stall", "plain", "warned", "erred", "message", "hindered"]],
-  ["events", ["event", "notable", "marked"]],
-  ["logs", ["plain", "warned", "erred"]],
+  ["all", [...MAIN_KINDS, "event", "gap", "stall", "plain", "warned", "erred", "message", "hindered"]],
+  ["events", ["event", "notable", "marked", "gap"]],
+  ["logs", ["plain", "warned", "erred", "gap"]],
   ["warnings and errors", ["warned", "erred"]],
   ["errors", ["erred"]],
   ["messages", ["message", "hindered"]],
@@ -50,7 +53,7 @@ function loggedSteps(logs, lines, details) {
   return lines.map(([time, from, text], at) => {
     const other = OTHER_SOURCES[from - logs.nodes.length];
     const route = other === "message" ? routes.next().value : undefined;
-    return { time, text, route, source: other ?? logs.nodes[from].node, kind: route && route.fate !== "prompt" ? "hindered" : other ?? levels.get(at) ?? "plain" };
+    return { time, text, route, source: other === "gap" ? "logs" : other ?? logs.nodes[from].node, kind: route && route.fate !== "prompt" ? "hindered" : other ?? levels.get(at) ?? "plain" };
   });
 }
 
@@ -68,24 +71,37 @@ function statusSteps(line, isTraced) {
   }));
 }
 
+/** @type {(finding: Finding, anomaly: Anomaly | undefined) => Step} */
+function violationStep(finding, anomaly) {
+  const wrong = anomaly?.operations.filter((it) => it.part === "culprit") ?? [];
+  const answers = wrong.map((it) => `${processName(it.process)} was answered${it.node ? ` by ${it.node}` : ""}: ${it.label}`);
+  return { time: finding.moment, source: "violation", kind: "violation", finding, text: anomaly && answers.length > 0 ? `${anomaly.name}: ${answers.join("; ")}` : finding.title };
+}
+
 /**
  * The steps that depend on the chosen finding.
  * @type {(page: Page, frames: Frame[], finding: Finding | undefined) => Step[]}
  */
 function stepsOf({ findings, anomalies, replicated_log: log }, frames, finding) {
   const anomaly = anomalies[finding?.anomaly ?? -1];
-  const isFollowed = anomaly?.operations.some((it) => it.part === "culprit" && it.id === log?.trail_of);
+  const wrong = anomaly?.operations.findLast((it) => it.part === "culprit");
+  const isFollowed = wrong !== undefined && wrong.id === log?.trail_of;
   const marked = new Set(isFollowed ? log?.trail.map((it) => it[0]) : log?.invariants.find((it) => it.name === finding?.invariant)?.lines);
   const broken = new Map(log?.invariants.map((it) => [it.lines.at(-1), it.name]));
-  const events = frames.map(({ time, node, what, line, isNotable }) => ({
-    time, line, source: node, text: broken.has(line) ? `breaks ${broken.get(line)}: ${what}` : what,
-    kind: broken.has(line) ? "violation" : marked.has(line) ? "marked" : isNotable ? "notable" : "event",
-  }));
-  const operations = (anomaly?.timed ? anomaly.operations : []).filter((it) => it.part === "core")
+  /** @param {Frame} frame The trace does not say which of a node's reads is whose, so these are all that it worked on meanwhile. */
+  const isDuringWrongAnswer = ({ isRead, node, time }) => isRead && node === wrong?.node && time !== null && time >= wrong.time[0] && time < (wrong.time[1] ?? 0);
+  const events = frames.flatMap((frame, at) => {
+    const { time, node, what, line, isNotable, leftOut } = frame;
+    const kind = broken.has(line) ? "violation" : marked.has(line) || isDuringWrongAnswer(frame) ? "marked" : isNotable ? "notable" : "event";
+    const gap = { time: frames[at - 1]?.time ?? null, source: "trace", kind: "gap", text: `left out here: ${counted(leftOut, "event")} before line ${line} of the trace` };
+    return [...(leftOut > 0 ? [gap] : []), { time, line, source: node, kind, text: broken.has(line) ? `breaks ${broken.get(line)}: ${what}` : what }];
+  });
+  // Of several transactions that contradict each other, each has ended at a time of its own.
+  const operations = (anomaly?.timed ? anomaly.operations : []).filter((it) => it.part !== "context" && (it !== wrong || it.time[1] !== finding?.moment))
     .map((it) => ({ time: it.time[1] ?? it.time[0], source: it.node ?? "", text: `${processName(it.process)}: ${it.label}`, kind: "operation" }));
-  const others = findings.filter((it) => it.anomaly === null && it.moment !== null && ![...broken.values()].includes(it.invariant ?? ""))
-    .map((it) => ({ time: it.moment, source: "violation", text: it.title, kind: "violation" }));
-  return [...operations, ...others, ...events];
+  const violations = findings.filter((it) => it.moment !== null && ![...broken.values()].includes(it.invariant ?? ""))
+    .map((it) => violationStep(it, anomalies[it.anomaly ?? -1]));
+  return [...operations, ...violations, ...events];
 }
 
 /**
@@ -99,7 +115,9 @@ export function stepsView(page, diagram) {
   let frames = [];
   /** Positions in `all`: those that the filter leaves, and that of the cursor. */
   let [found, current] = [/** @type {number[]} */ ([]), -1];
-  let [usual, isChosen, name] = [MAIN, false, ""];
+  let [usual, isChosen] = [MAIN, false];
+  /** @type {Finding | undefined} */
+  let chosen;
 
   const count = make("span", { class: "small soft", "aria-live": "polite" }, "Reading …");
   const detail = make("p", { class: "step-detail small", tabindex: 0, "aria-live": "polite" });
@@ -116,6 +134,8 @@ export function stepsView(page, diagram) {
     current = at;
     const { time, line } = all[at];
     if (time !== null || line) shared.setMoment(Math.max(time ?? 0, 0), "steps", line);
+    // Several steps may have one time, and some have none.
+    if (!line) shared.link({ step: at });
     showCurrent();
   };
   const list = longList({
@@ -136,31 +156,38 @@ export function stepsView(page, diagram) {
   const fields = {
     show: choice("Show", [...STEP_FILTERS.keys()].filter((it) => logs.messages[0] > 0 || !it.endsWith("messages")).map((it) => [it])),
     node: choice("Node", [["", "all nodes"], ...logs.nodes.map((it) => [it.node])]),
-    q: make("input", { type: "search", placeholder: "words", "aria-label": "Words" }),
+    q: make("input", { type: "search", placeholder: "search for words", "aria-label": "Words" }),
   };
   const filter = () => {
     const [words, node] = [fields.q.value.toLowerCase().split(/\s+/).filter(Boolean), fields.node.value];
     // Whoever searches means everything.
     if (!isChosen) fields.show.value = words.length > 0 ? "all" : usual;
     const kinds = STEP_FILTERS.get(fields.show.value);
+    // A gap is shown where the steps around it are.
+    const hidden = { events: "logs", logs: "trace" }[fields.show.value];
     /** @param {Step} step */
     const isSought = ({ source, route, text, kind }) => words.every((word) => `${source} ${text}`.toLowerCase().includes(word))
-      && (OTHER_SOURCES.includes(kind) && !route || node === "" || source === node || [route?.from, route?.to].some((it) => logs.lanes?.[it ?? -1] === node));
-    found = all.flatMap((it, at) => ((kinds?.includes(it.kind) || ["fault", "violation"].includes(it.kind)) && isSought(it) ? [at] : []));
+      && (OF_ALL_NODES.includes(kind) && !route || node === "" || source === node || [route?.from, route?.to].some((it) => logs.lanes?.[it ?? -1] === node));
+    found = all.flatMap((it, at) => ((kinds?.includes(it.kind) || ["fault", "violation"].includes(it.kind)) && !(it.kind === "gap" && it.source === hidden) && isSought(it) ? [at] : []));
     list.setCount(found.length);
     count.textContent = `${whole(found.length)} of ${whole(all.length)}`;
-    diagram?.use(all.filter((it) => !it.line && (it.route || OTHER_SOURCES.includes(it.kind)) && isSought(it)));
+    diagram?.use(all.filter((it) => !it.line && it.kind !== "gap" && (it.route || OF_ALL_NODES.includes(it.kind)) && isSought(it)));
     showCurrent();
   };
   for (const [name, field] of Object.entries(fields)) {
     field.addEventListener("input", () => { isChosen ||= name === "show"; shared.link({ [name]: field.value }); filter(); });
     shared.on("address", (/** @type {URLSearchParams} */ given) => { field.value = given.get(name) ?? ""; });
   }
-  shared.on("address", (given) => { isChosen = STEP_FILTERS.has(given.get("show")); filter(); });
+  const linkedStep = () => (/^\d+$/.test(shared.linked("step")) && Number(shared.linked("step")) < all.length ? Number(shared.linked("step")) : null);
+  shared.on("address", (given) => {
+    isChosen = STEP_FILTERS.has(given.get("show"));
+    current = linkedStep() ?? current;
+    filter();
+  });
   shared.on("finding", (/** @type {Finding | undefined} */ finding) => {
     // The sort keeps the order of the trace. Its events follow the line of the clock whose time they have.
     all = [...fixed, ...stepsOf(page, frames, finding)].sort((a, b) => (a.time ?? -1e9) - (b.time ?? -1e9));
-    name = page.anomalies[finding?.anomaly ?? -1]?.name.toLowerCase() ?? "";
+    chosen = finding;
     // What a node has logged is the best evidence for its crash.
     const isOfLogs = finding ? finding.quote && !finding.invariant : page.verdict === "harness-failure";
     usual = isOfLogs || !all.some((it) => it.kind !== "violation" && MAIN_KINDS.includes(it.kind)) ? "all" : MAIN;
@@ -171,21 +198,22 @@ export function stepsView(page, diagram) {
     const { line } = shared.state;
     current = all.findLastIndex((it) => (line ? it.line === line : (it.time ?? -1) < moment || (it.time === moment && !it.line)));
     // One answer can be several violations.
-    const own = source === "finding" && name ? all.findIndex((it) => it.time === moment && it.text.toLowerCase().startsWith(`${name}:`)) : -1;
+    const own = source === "finding" && chosen ? all.findIndex((it) => it.finding === chosen) : -1;
     if (own >= 0) current = own;
+    if (source === "address") current = linkedStep() ?? current;
     showCurrent();
   });
 
   /** @type {(direction: number, skips: boolean) => void} */
   const step = (direction, skips) => {
     /** @param {number} at */
-    const isNext = (at) => Math.sign(at - current) === direction && (!skips || MAIN_KINDS.includes(all[at].kind));
+    const isNext = (at) => Math.sign(at - current) === direction && all[at].kind !== "gap" && (!skips || MAIN_KINDS.includes(all[at].kind));
     go(direction > 0 ? found.find(isNext) : found.findLast(isNext));
   };
   document.addEventListener("keydown", (event) => {
     const [direction, target] = [["ArrowLeft", "", "ArrowRight"].indexOf(event.key) - 1, /** @type {HTMLElement} */ (event.target)];
-    // A field and a text that is too wide need these keys themselves.
-    const isTaken = target.matches("input, select") || (target.matches("pre, code, .scroll, .messages") && target.scrollWidth > target.clientWidth);
+    // A text field and a text that is too wide need these keys themselves. A menu has the keys up and down.
+    const isTaken = target.matches("input") || (target.matches("pre, code, .scroll, .messages") && target.scrollWidth > target.clientWidth);
     if (Math.abs(direction) !== 1 || event.altKey || event.metaKey || isTaken) return;
     event.preventDefault();
     step(direction, event.shiftKey);

@@ -51,8 +51,8 @@ function faultsTable(work) {
 
 function checkView(check) {
   const parts = [];
-  if (check.keys > 0) parts.push(`${counted(check.keys, "key")}, ${counted(check.operations, "operation")} checked${check.configurations > 0 ? `, ${counted(check.configurations, "state")} searched` : ""}`);
-  if (check.anomalies > 0) parts.push(`${check.anomalies} ${check.anomalies === 1 ? "violation" : "violations"}`);
+  if (check.keys > 0) parts.push(`${counted(check.keys, "key")} checked${check.configurations > 0 ? `, ${counted(check.configurations, "state")} searched` : ""}`);
+  if (check.anomalies > 0) parts.push(`${counted(check.anomalies, "violation")} explained`);
   const open = check.open_keys.map(([key, verdict, events]) => make("li", {}, `key ${key}: ${verdict}${verdict === "invalid" ? (events > 0 ? `, first violated after ${counted(events, "event")} of the whole history` : "") : `; no violation in the first ${counted(events, "event")}`}`));
   if (check.open_keys_left_out > 0) open.push(make("li", {}, `and ${counted(check.open_keys_left_out, "more key")}`));
   return make("div", { class: "check" },

@@ -12,7 +12,10 @@ export function tabsView(all, first) {
   const tabs = all.flatMap(([name, given]) => {
     const parts = given.flatMap((it) => (!it ? [] : it instanceof HTMLElement ? [{ view: it, render: () => {} }] : [it]));
     const id = name.toLowerCase();
-    const click = () => { shared.link({ tab: id }); show(id); };
+    const click = () => {
+      if (shown.id !== id) shared.leaveView();
+      open(id);
+    };
     const panel = make("section", { class: "panel", "data-tab": id, "aria-label": name, tabindex: 0 }, parts.map((it) => it.view));
     return parts.length > 0 ? [{ id, parts, panel, button: make("button", { type: "button", click }, name) }] : [];
   });
@@ -28,11 +31,13 @@ export function tabsView(all, first) {
     }
     render();
   };
+  /** @param {string} id */
+  const open = (id) => { shared.link({ tab: id }); show(id); };
   shared.on("finding", (finding) => show(finding && !finding.is_main ? tabs[0].id : first));
   shared.on("address", (given) => { if (given.has("tab")) show(given.get("tab")); });
   shared.on("reveal", (/** @type {HTMLElement} */ element) => {
     const tab = tabs.find((it) => it.panel.contains(element));
-    if (tab) tab.button.click();
+    if (tab) open(tab.id);
   });
   const bar = make("nav", { class: "tabs", "aria-label": "Views" }, tabs.map((it) => it.button));
   return { view: make("div", { class: "pane" }, bar, tabs.map((it) => it.panel)), render };

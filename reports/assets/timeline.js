@@ -53,7 +53,7 @@ function stripFigure({ timeline: line, findings, wrong_answers: wrong }, width, 
   let next = 4;
   const [marks, faults, outage, nodes] = [findings.length > 0 ? ROW : 0, rows.length * ROW, outages.length > 0 ? ROW : 0, line.nodes.length * STRIP]
     .map((height) => (next += height) - height);
-  const names = ["violations", ...line.nodes.map((strip) => strip.node)];
+  const names = ["violations", "no success", ...line.nodes.map((strip) => strip.node)];
   const view = timeFigure(line, wholeRun(line), { width, top: 2, bottom: Math.max(next, 20) + 2, names, tell, label: "The whole run: violations, faults, and the role of each node" });
   rows.forEach((row, i) => drawFaultRow(view, row, i === 0 ? "faults" : "", faults + i * ROW));
   if (outages.length > 0) drawOutages(view, outages, outage);
@@ -304,7 +304,7 @@ function roleShape(node, stretch, x1, x2, top, height, marks = []) {
 function drawOutages(view, outages, top) {
   const { svg, line, x, left, inside } = view;
   const tip = line.outage ? "the longest outage of a healthy majority" : "no operation succeeded";
-  svg.append(draw("text", { x: left - 8, y: top + 13, "font-size": 12, "text-anchor": "end" }, "outage"));
+  svg.append(draw("text", { x: left - 8, y: top + 13, "font-size": 12, "text-anchor": "end" }, line.outage ? "outage" : "no success"));
   for (const [from, to] of outages.filter(([start, end]) => inside(start, end))) {
     const [x1, x2] = [x(from), Math.max(x(to), x(from) + 2)];
     svg.append(draw("g", {},
@@ -369,7 +369,7 @@ function tellMoment({ line, summary }, time) {
     .filter(([, stretch]) => stretch && stretch.role === role)
     .map(([node, stretch]) => (!stretch.term || "label" in stretch ? node : `${node} (term ${stretch.term})`));
   if (of("leader").length > 0) parts.push(`leader ${of("leader").join(", ")}`);
-  if (of("down").length > 0) parts.push(`down ${of("down").join(", ")}`);
+  if (of("down").length > 0) parts.push(`no status from ${of("down").join(", ")}`);
   return [make("b", {}, `${clock(time)} s`), ` · ${parts.join(" · ")}`];
 }
 

@@ -20,7 +20,7 @@ pub struct Leadership {
 pub struct Availability {
     /// The longest time in which clients sent requests and none succeeded, in nanoseconds.
     pub longest_without_success_ns: u64,
-    /// The same for writes; none if it is unknown which operations are writes.
+    /// The longest time in which no write succeeded; none if it is unknown which operations are writes.
     pub longest_without_write_ns: Option<u64>,
     /// None if the nodes do not report their roles.
     pub leadership: Option<Leadership>,

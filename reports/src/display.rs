@@ -60,7 +60,7 @@ pub(crate) fn operation(operation: &Operation) -> String {
     format!("{act} {}{observed}", outcome(operation.outcome))
 }
 
-/// The same without its key: `write 9`, `read 7`, `cas 1→2 ✗`, `write 9 ?`.
+/// An operation without its key: `write 9`, `read 7`, `cas 1→2 ✗`, `write 9 ?`.
 pub(crate) fn operation_briefly(operation: &Operation) -> String {
     let what = match (operation.f, operation.input.as_pair()) {
         ("read", _) if operation.outcome == Outcome::Ok => value(operation.output),

@@ -10,7 +10,7 @@ use crate::report::Report;
 /// Reads a run directory, and writes its reports into it: see [`write_loaded`].
 ///
 /// # Errors
-/// Those of [`load`], and when a file can't be written.
+/// When [`load`] fails, and when a file can't be written.
 pub fn write(directory: &Path) -> Result<PathBuf, LoadError> {
     write_loaded(&load(directory)?)
 }

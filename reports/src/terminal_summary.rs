@@ -46,7 +46,7 @@ impl Report<'_> {
         render(self, part, width, color, false)
     }
 
-    /// The same, with the severity of a violation and the weaker guarantees that still hold.
+    /// One part of the text, with the severity of a violation and the weaker guarantees that still hold.
     #[doc(hidden)]
     pub fn verbose_text_part(&self, part: Part, width: usize, color: bool) -> String {
         render(self, part, width, color, true)

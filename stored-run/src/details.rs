@@ -57,9 +57,9 @@ pub struct LongestOutages {
 #[serde(default)]
 pub struct ReachedGroups {
     pub all: BTreeSet<String>,
-    /// Those whose position rose by more than their elections explain.
+    /// The groups whose position rose by more than their elections explain.
     pub written: BTreeSet<String>,
-    /// Those that a fault has drawn.
+    /// The groups that a fault has drawn.
     pub drawn: BTreeSet<String>,
 }
 
@@ -76,7 +76,7 @@ pub struct Traced {
 pub struct BrokenInvariant {
     pub name: String,
     pub story: String,
-    /// Those of the trace that show it.
+    /// The lines of the trace that show it.
     #[serde(default)]
     pub lines: Vec<u64>,
     #[serde(default)]

@@ -45,7 +45,7 @@ fn zone_us(stamp_us: i64, near_us: i64) -> i64 {
     }
 }
 
-/// The same, but a timestamp within the run is taken as it is.
+/// How far a timestamp is ahead of UTC. One within the run is taken as it is.
 pub fn zone_in(run_us: &RangeInclusive<i64>, stamp_us: i64, near_us: i64) -> i64 {
     if run_us.contains(&stamp_us) {
         0

@@ -98,9 +98,9 @@ pub enum Event {
     Silent {
         error: String,
     },
-    /// That of its state.
+    /// The checksum of its state.
     Checksum(Checksum),
-    /// That of a block of operations, which ends at this position.
+    /// The checksum of a block of operations, which ends at this position.
     Applied(Checksum),
     /// A write of Partita's own, which was sent to this node, has ended.
     Probe {
@@ -109,7 +109,7 @@ pub enum Event {
         began: u64,
         outcome: ProbeOutcome,
     },
-    /// The same for a read of a key with which the workload has had trouble.
+    /// A read of Partita's own has ended, of a key with which the workload has had trouble.
     ReadProbe {
         key: Value,
         began: u64,
@@ -178,7 +178,7 @@ pub struct Sample {
 }
 
 impl Event {
-    /// The same about a group, unless that is the one without a name.
+    /// This event as one about a group, unless that is the one without a name.
     pub fn in_group(self, group: &str) -> Event {
         match group {
             "" => self,
@@ -291,7 +291,9 @@ impl NodeRecord {
                     return Err("its format needs a newer Partita".into());
                 }
             } else {
-                entries.push(serde_json::from_slice(&line).map_err(place)?);
+                entries.push(crate::upgrade::entry(
+                    serde_json::from_slice(&line).map_err(place)?,
+                ));
             }
         }
         record.extend(entries);

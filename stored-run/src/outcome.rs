@@ -94,7 +94,7 @@ impl Held {
         self.observed.iter().any(|it| it.count > 0)
     }
 
-    /// The same of a part of the cluster, which `preface` names. `rest` is a sentence about the other parts.
+    /// This claim about a part of the cluster, which `preface` names. `rest` is a sentence about the other parts.
     /// A gap that `all` have is said of the whole.
     pub fn of_part(mut self, preface: &str, rest: Option<String>, all: &[&Held]) -> Held {
         let own = (self.skipped.iter_mut()).filter(|it| all.iter().any(|part| !part.skipped.contains(it)));

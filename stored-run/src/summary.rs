@@ -53,6 +53,8 @@ pub const DEPOSITIONS: &str = "unstable leader";
 pub const LEAK: &str = "possible leak";
 /// The fact with the function and the message of the first crash.
 pub const CRASH: &str = "crash";
+/// The fact with the most frequent error of the functions and clients that hardly ever succeeded, and its count.
+pub const MOST_FREQUENT_ERROR: &str = "most frequent error";
 /// The fact with the stack trace of the first crash.
 pub const STACK: &str = "stack";
 /// The fact of a run whose plan is the result of shrinking.
@@ -171,7 +173,7 @@ pub struct Tested {
     pub without_success_ms: u64,
     /// The longest such outage, however short.
     pub longest_without_success_ms: u64,
-    /// The same for writes; none if it is unknown which operations are writes.
+    /// How much of that time was in outages of writes; none if it is unknown which operations are writes.
     pub without_write_ms: Option<u64>,
     /// The longest such outage, however short.
     pub longest_without_write_ms: Option<u64>,
@@ -201,7 +203,7 @@ impl Summary {
         facts.filter_map(|(name, what)| Some((name.strip_prefix(GAP)?, what.as_str())))
     }
 
-    /// Those of the [`FIGURES`] that the run has, and its longest outage, by name.
+    /// The [`FIGURES`] that the run has, and its longest outage, by name.
     pub fn figures(&self) -> impl Iterator<Item = (&'static str, &String)> {
         FIGURES
             .into_iter()

@@ -13,7 +13,7 @@ use self::chosen::Chosen;
 use crate::disk::Disk;
 use crate::entries::Entries;
 use crate::event::{Content, Entry, Event, Kind, Name, Position, Protocol, Voters};
-use crate::evidence::Evidence;
+use crate::evidence::TraceEvidence;
 use crate::node::{Node, Shown, Vote};
 use crate::reads::{Read, Reads};
 use crate::window::{self, ENTRIES, TERMS};
@@ -94,7 +94,7 @@ pub(crate) struct Cluster {
     /// The line of the first `serve` whose node has no such `read`.
     pub(crate) unpaired_serve: Option<u64>,
     pub(crate) protocol: Protocol,
-    pub(crate) evidence: Evidence,
+    pub(crate) evidence: TraceEvidence,
     pub(crate) nodes: BTreeMap<Name, Node>,
     /// All who were named as voters or candidates.
     pub(crate) named: BTreeSet<Name>,
@@ -104,7 +104,7 @@ pub(crate) struct Cluster {
     pub(crate) entries: Entries,
     /// The last entry that was committed in each term or before.
     committed: BTreeMap<u64, Shown<Position>>,
-    /// The same as an index, which needs no entries to be traced.
+    /// The highest index that was committed in each term or before, which needs no entries to be traced.
     commits: BTreeMap<u64, Shown<u64>>,
     /// The highest index that anybody has taken for committed.
     pub(crate) commit: u64,
@@ -136,7 +136,7 @@ impl Cluster {
         self.nodes.len().max(self.named.len()) > window::NODES
     }
 
-    pub(crate) fn has(&self, evidence: Evidence) -> bool {
+    pub(crate) fn has(&self, evidence: TraceEvidence) -> bool {
         self.evidence & evidence == evidence
     }
 

@@ -183,6 +183,15 @@ impl Disk {
         (index <= last).then_some(index)
     }
 
+    /// The index of the last entry that a later disk lacks.
+    pub(crate) fn last_lost(&self, later: &Disk, protocol: Protocol) -> Option<u64> {
+        let mut runs = (0..self.runs.len()).rev().filter_map(|at| self.run(at));
+        runs.find_map(|run| {
+            let term = (protocol == Protocol::Raft).then_some(run.term);
+            (run.first..=run.last).rfind(|&index| !later.holds(Last { index, term }))
+        })
+    }
+
     /// The first entry that a later disk lacks. In Paxos, a slot may get another ballot.
     pub(crate) fn first_lost(&self, later: &Disk, protocol: Protocol) -> Option<Position> {
         if Arc::ptr_eq(&self.runs, &later.runs) && self.appended <= later.appended {

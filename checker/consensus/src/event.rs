@@ -41,7 +41,7 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    /// Those that nodes write, with their names.
+    /// The kinds of events that nodes write, with their names.
     pub(crate) const OF_NODES: [(Kind, &str); 13] = [
         (Kind::Start, "start"),
         (Kind::Stored, "stored"),

@@ -3,36 +3,36 @@
 use crate::event::{Content, Event, Kind};
 
 /// A set of the flags below.
-pub(crate) type Evidence = u32;
+pub(crate) type TraceEvidence = u32;
 
-pub(crate) const START: Evidence = 1;
-pub(crate) const TERMS: Evidence = 1 << 1;
-pub(crate) const VOTES: Evidence = 1 << 2;
-pub(crate) const LOG: Evidence = 1 << 3;
-pub(crate) const ASK: Evidence = 1 << 4;
-pub(crate) const GRANT: Evidence = 1 << 5;
-pub(crate) const PROPOSE: Evidence = 1 << 6;
-pub(crate) const ACK: Evidence = 1 << 7;
-pub(crate) const COMMIT: Evidence = 1 << 8;
-pub(crate) const APPLY: Evidence = 1 << 9;
-pub(crate) const CAPTURE: Evidence = 1 << 10;
-pub(crate) const MEMBERS: Evidence = 1 << 11;
-pub(crate) const VOTERS: Evidence = 1 << 12;
-pub(crate) const SNAPSHOT: Evidence = 1 << 13;
-pub(crate) const AFTER: Evidence = 1 << 14;
-pub(crate) const STATE: Evidence = 1 << 15;
-pub(crate) const FOLLOW: Evidence = 1 << 16;
-pub(crate) const ACCEPTED: Evidence = 1 << 17;
+pub(crate) const START: TraceEvidence = 1;
+pub(crate) const TERMS: TraceEvidence = 1 << 1;
+pub(crate) const VOTES: TraceEvidence = 1 << 2;
+pub(crate) const LOG: TraceEvidence = 1 << 3;
+pub(crate) const ASK: TraceEvidence = 1 << 4;
+pub(crate) const GRANT: TraceEvidence = 1 << 5;
+pub(crate) const PROPOSE: TraceEvidence = 1 << 6;
+pub(crate) const ACK: TraceEvidence = 1 << 7;
+pub(crate) const COMMIT: TraceEvidence = 1 << 8;
+pub(crate) const APPLY: TraceEvidence = 1 << 9;
+pub(crate) const CAPTURE: TraceEvidence = 1 << 10;
+pub(crate) const MEMBERS: TraceEvidence = 1 << 11;
+pub(crate) const VOTERS: TraceEvidence = 1 << 12;
+pub(crate) const SNAPSHOT: TraceEvidence = 1 << 13;
+pub(crate) const AFTER: TraceEvidence = 1 << 14;
+pub(crate) const STATE: TraceEvidence = 1 << 15;
+pub(crate) const FOLLOW: TraceEvidence = 1 << 16;
+pub(crate) const ACCEPTED: TraceEvidence = 1 << 17;
 /// The flags from here on say that there was something to check. No declaration sets them.
-pub(crate) const ENTRY: Evidence = 1 << 18;
-pub(crate) const COMMITTED: Evidence = 1 << 19;
-pub(crate) const POSITION: Evidence = 1 << 20;
-pub(crate) const READ: Evidence = 1 << 21;
+pub(crate) const ENTRY: TraceEvidence = 1 << 18;
+pub(crate) const COMMITTED: TraceEvidence = 1 << 19;
+pub(crate) const POSITION: TraceEvidence = 1 << 20;
+pub(crate) const READ: TraceEvidence = 1 << 21;
 /// A system may have only one kind of reads, so nothing is missing without the other.
-pub(crate) const UNLEASED: Evidence = 1 << 22;
-pub(crate) const LEASED: Evidence = 1 << 23;
+pub(crate) const UNLEASED: TraceEvidence = 1 << 22;
+pub(crate) const LEASED: TraceEvidence = 1 << 23;
 
-const NAMES: [(Evidence, &str); 22] = [
+const NAMES: [(TraceEvidence, &str); 22] = [
     (START, "`start`"),
     (TERMS, "a stored `term`"),
     (VOTES, "a stored `vote`"),
@@ -57,7 +57,7 @@ const NAMES: [(Evidence, &str); 22] = [
     (READ, "`read` with `serve`"),
 ];
 
-pub(crate) fn of(event: &Event) -> Evidence {
+pub(crate) fn of(event: &Event) -> TraceEvidence {
     let given = |is_so: bool, evidence| if is_so { evidence } else { 0 };
     let has_voters = event.voters.as_ref().is_some_and(|it| it.are_known())
         || event
@@ -88,7 +88,7 @@ pub(crate) fn of(event: &Event) -> Evidence {
 }
 
 /// What it means that all events of this kind are reported.
-fn of_kind(kind: Kind) -> Evidence {
+fn of_kind(kind: Kind) -> TraceEvidence {
     match kind {
         Kind::Start => START,
         Kind::Stored => TERMS | VOTES | LOG,
@@ -105,7 +105,7 @@ fn of_kind(kind: Kind) -> Evidence {
     }
 }
 
-pub(crate) fn names(evidence: Evidence) -> Vec<&'static str> {
+pub(crate) fn names(evidence: TraceEvidence) -> Vec<&'static str> {
     NAMES
         .iter()
         .filter(|it| evidence & it.0 != 0)

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use crate::cluster::Cluster;
 use crate::event::{Event, Kind, Name};
-use crate::evidence::{self, Evidence};
-use crate::invariants::{self, Check, Step};
+use crate::evidence::{self, TraceEvidence};
+use crate::invariants::{self, Check, NodeStep};
 use crate::transition::{self, Transition};
 use crate::{Violation, window};
 
@@ -13,7 +13,7 @@ use crate::{Violation, window};
 pub(crate) struct Suspicion {
     pub(crate) violation: Violation,
     pub(crate) node: Name,
-    needs: Evidence,
+    needs: TraceEvidence,
     pub(crate) safe_if: Option<&'static str>,
 }
 
@@ -62,7 +62,7 @@ impl Group {
             ));
         }
         let transition = transition::of(cluster, &event, &effect);
-        let step = Step {
+        let step = NodeStep {
             cluster,
             node: &cluster.nodes[&event.by],
             event: &event,
@@ -99,14 +99,14 @@ impl Group {
 
     /// The suspicions for which the trace has the evidence.
     /// `reported` is what the nodes write for any group.
-    pub(crate) fn shown(&self, reported: Evidence) -> impl Iterator<Item = &Suspicion> {
+    pub(crate) fn shown(&self, reported: TraceEvidence) -> impl Iterator<Item = &Suspicion> {
         self.suspicions
             .iter()
             .filter(move |it| self.cluster.has(it.needs & !reported))
     }
 
     /// The least evidence that an invariant lacks; `None` if it does not apply.
-    pub(crate) fn lacks(&self, invariant: &invariants::Invariant) -> Option<Evidence> {
+    pub(crate) fn lacks(&self, invariant: &invariants::Invariant) -> Option<TraceEvidence> {
         let cluster = &self.cluster;
         // Without `commit` no position is missing, and without reads it is those without a lease that are.
         let moot = |kind, detail| if cluster.has(kind) { 0 } else { detail };

@@ -94,7 +94,7 @@ pub struct Checker {
     events: u64,
     malformed: Option<(u64, String)>,
     rewound: Option<u64>,
-    /// That of the last line, with the position of its group.
+    /// The transition of the last line, with the position of its group.
     transition: Option<(usize, Name, Transition)>,
     /// By Partita's name for a node, how many `start` events its latest process has written.
     starts: BTreeMap<String, u32>,
@@ -183,7 +183,7 @@ impl Checker {
         }
     }
 
-    /// That of the group with this name, which may be new.
+    /// The position of the group with this name, which may be new.
     fn position(&mut self, name: Name) -> Result<usize, String> {
         if let Some(&at) = self.positions.get(&name) {
             return Ok(at);

@@ -42,7 +42,7 @@ pub(crate) struct Node {
     pub(crate) has_state: bool,
     /// The voters that it says it uses, and the index that they come from.
     pub(crate) voters: Option<(Voters, u64)>,
-    /// Those that it used before, each with the highest index that existed then.
+    /// The voters that it used before, each with the highest index that existed then.
     pub(crate) earlier_voters: Vec<(Voters, u64)>,
     /// That index, for the last of them that is forgotten.
     pub(crate) forgotten_voters: Option<u64>,

@@ -3,6 +3,7 @@
 mod paxos;
 mod reading;
 mod safe_cuts;
+mod sentences;
 mod sole_voter;
 
 use super::*;
@@ -74,9 +75,8 @@ fn judge_cases(beginning: &str, parts: &[(&str, &str)], cases: &str) {
     }
 }
 
-#[test]
-fn each_invariant_is_broken_by_the_last_line_of_its_cases() {
-    let cases = "\
+/// Each line is the name of an invariant, and events that break it after the [`BEGINNING`].
+const BREACHES: &str = "\
 one-leader: b propose term=2
 one-vote: b stored vote=[2,'c']
 one-vote: B_ASKS; c ask term=3 last=[2,2]; b stored vote=[3,'c']
@@ -129,7 +129,10 @@ read-needs-quorum: b follow term=2; DEMOTED; a read id=1; a serve id=1 index=4 t
 read-up-to-date: b read id=1; b serve id=1 index=1
 lease-kept: b read id=1; b serve id=1 index=1 lease=true
 read-up-to-date: a start term=2 entries=[[1,1,['a','b','c']],[2,2,20]]; a read id='x'; a serve id='x' index=1";
-    for (name, rest) in cases.lines().filter_map(|it| it.split_once(": ")) {
+
+#[test]
+fn each_invariant_is_broken_by_the_last_line_of_its_cases() {
+    for (name, rest) in BREACHES.lines().filter_map(|it| it.split_once(": ")) {
         let trace = after_beginning(rest);
         let found = report(&trace).violations;
         let first = found.first().map(|it| (it.invariant, it.lines.last().copied()));
@@ -138,7 +141,7 @@ read-up-to-date: a start term=2 entries=[[1,1,['a','b','c']],[2,2,20]]; a read i
     assert!(
         invariants::ALL
             .iter()
-            .all(|it| cases.contains(&format!("{}: ", it.name)))
+            .all(|it| BREACHES.contains(&format!("{}: ", it.name)))
     );
 }
 

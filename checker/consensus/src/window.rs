@@ -12,7 +12,7 @@ pub(crate) const READS: usize = 10_000;
 pub(crate) const VOTER_SETS: usize = 100;
 /// A node can't be forgotten, so more than these end the check.
 pub(crate) const NODES: usize = 1_000;
-/// The same for groups. Each has all of the above for itself.
+/// A group can't be forgotten either, so more than these end the check. Each has the limits above for itself.
 pub const GROUPS: usize = 2_000;
 
 /// Keeps the highest keys.

@@ -19,7 +19,7 @@ pub(super) fn reason(verdict: Verdict, isolation: &Isolation, anomalies: &[Anoma
     )
 }
 
-/// The same for the level of this name. `beside` ends the sentence.
+/// The reason for the verdict at the level of this name. `beside` ends the sentence.
 pub(super) fn at_level(
     verdict: Verdict,
     level: &str,

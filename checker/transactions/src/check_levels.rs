@@ -38,9 +38,9 @@ pub(crate) use causal_report::check as check_strong_session_causal;
 /// The steps of a first attempt that serves the level asked for: a fixed number, and more for each transaction and each
 /// access. Easy histories are decided with that at any size.
 const FOR_ASKED: [u64; 2] = [10_000_000, 200];
-/// The same for any other level.
+/// The steps of a first attempt that serves any other level.
 const FOR_OTHERS: [u64; 2] = [20_000_000, 25];
-/// The same if the level asked for takes linear time, and the others may need a search: a few milliseconds.
+/// The steps for other levels that may need a search, if the level asked for takes linear time: a few milliseconds.
 const FOR_OTHERS_BRIEFLY: [u64; 2] = [1_000_000, 0];
 /// Up to so many transactions and accesses, all methods of searching are tried for levels that were not asked for. Beyond, that
 /// would take longer than an easy verdict.
@@ -58,7 +58,7 @@ const GUIDED: [Level; 4] = [
 ];
 
 /// Why a level is broken, if no cycle of its view shows that.
-enum Evidence {
+enum LevelBreach {
     Visibility(Violation),
     Skew(Vec<Link>),
     NoOrder(Refutation),
@@ -70,7 +70,7 @@ struct LevelChecker<'s, 'a> {
     options: &'s Options,
     stop: &'s (dyn Fn() -> bool + Sync),
     findings: Findings,
-    /// Those of all views without real time.
+    /// The suspects of all views without real time.
     suspects: Suspects,
     /// By level: the smallest cyclic component of its view, if that is what broke it.
     least_cyclic: [Option<Vec<u32>>; Level::ALL.len()],
@@ -86,7 +86,7 @@ struct LevelChecker<'s, 'a> {
     holds: [Option<Holds>; Level::ALL.len()],
     /// By level: the steps of the last attempt that gave up, and why it did.
     attempts: [Option<(u64, Spent)>; Level::ALL.len()],
-    evidence: Vec<(Level, Evidence)>,
+    evidence: Vec<(Level, LevelBreach)>,
     /// Serializable levels that hold, each with an order of their vertices that proves it.
     proofs: Vec<(Level, Vec<Txn>)>,
 }
@@ -316,9 +316,10 @@ impl<'s, 'a> LevelChecker<'s, 'a> {
                 self.note(Level::Serializable, Holds::Yes);
             }
             Ok(None) => self.note(level, Holds::Yes),
-            Ok(Some(Evidence::NoOrder(refutation))) => {
+            Ok(Some(LevelBreach::NoOrder(refutation))) => {
                 for &level in &refutation.levels {
-                    self.evidence.push((level, Evidence::NoOrder(refutation.clone())));
+                    self.evidence
+                        .push((level, LevelBreach::NoOrder(refutation.clone())));
                     self.note(level, Holds::No);
                 }
             }
@@ -341,7 +342,7 @@ impl<'s, 'a> LevelChecker<'s, 'a> {
         level: Level,
         is_thorough: bool,
         budget: &mut Budget<'_>,
-    ) -> Result<Option<Evidence>, Spent> {
+    ) -> Result<Option<LevelBreach>, Spent> {
         let (index, view) = (self.index, View::of(&self.graph, level));
         if is_weak(level) {
             budget.spend(4 * index.accesses.len())?;
@@ -362,7 +363,9 @@ impl<'s, 'a> LevelChecker<'s, 'a> {
                     budget,
                 )?
             };
-            return Ok(consequences.violation(&view, budget)?.map(Evidence::Visibility));
+            return Ok(consequences
+                .violation(&view, budget)?
+                .map(LevelBreach::Visibility));
         }
         if level == Level::ParallelSnapshotIsolation {
             let split = View::of(&self.graph, Level::SnapshotIsolation);
@@ -370,10 +373,10 @@ impl<'s, 'a> LevelChecker<'s, 'a> {
             let cyclic = self.suspects.cyclic(&split);
             let skew = g_single::single(index, &self.graph, &cyclic, || self.guess(Shape::Whole), budget)?;
             if skew.is_some() || !self.is_open {
-                return Ok(skew.map(Evidence::Skew));
+                return Ok(skew.map(LevelBreach::Skew));
             }
         }
-        Ok(self.search(level, is_thorough, budget)?.map(Evidence::NoOrder))
+        Ok(self.search(level, is_thorough, budget)?.map(LevelBreach::NoOrder))
     }
 
     /// A serial order that proves the requested level, or else serializability.

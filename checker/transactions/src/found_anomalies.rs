@@ -38,7 +38,7 @@ impl Findings {
         self.add_read(kind, key, operations, true, story);
     }
 
-    /// The same for a read, which `is_plausible` if the write that it saw had begun by its end.
+    /// Counts and keeps the anomaly of a read, which `is_plausible` if the write that it saw had begun by its end.
     pub(crate) fn add_read(
         &mut self,
         kind: AnomalyKind,

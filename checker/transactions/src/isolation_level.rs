@@ -192,7 +192,7 @@ impl Level {
         Level::ALL.into_iter().find(|level| level.name() == name)
     }
 
-    /// Those that no other one of them implies.
+    /// The levels that no other one of them implies.
     pub(crate) fn strongest(levels: &[Level]) -> Vec<Level> {
         let is_covered = |level: Level| levels.iter().any(|&by| by != level && by.implies(level));
         levels
@@ -202,7 +202,7 @@ impl Level {
             .collect()
     }
 
-    /// Those that imply no other one of them.
+    /// The levels that imply no other one of them.
     pub(crate) fn weakest(levels: &[Level]) -> Vec<Level> {
         let covers = |level: Level| levels.iter().any(|&by| by != level && level.implies(by));
         levels.iter().copied().filter(|&level| !covers(level)).collect()

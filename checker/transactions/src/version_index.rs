@@ -55,7 +55,7 @@ pub(crate) enum Dependency {
     Wr,
     /// It overwrote what the other read.
     Rw,
-    /// The same client did the other one before.
+    /// Its client did the other one before.
     Process,
     /// From a helper: the second part of an `Rw`.
     Helper,

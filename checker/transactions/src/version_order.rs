@@ -72,7 +72,7 @@ pub(crate) enum Method {
 }
 
 /// How far a search came.
-pub(crate) struct Outcome {
+pub(crate) struct OrderSearch {
     /// No refutation means that the level holds.
     pub(crate) refutation: Result<Option<Refutation>, Spent>,
     /// When transactions start and commit in the last order. If the level holds, they prove it.
@@ -91,7 +91,7 @@ pub(crate) fn decide<'g>(
     method: Method,
     guesses: impl FnOnce() -> [&'g EstimatedTimes; 2],
     budget: &mut Budget<'_>,
-) -> Result<Outcome, Spent> {
+) -> Result<OrderSearch, Spent> {
     budget.spend(SETUP_STEPS * (index.len() + index.accesses.len()))?;
     let [guess, likeliest] = guesses();
     let guide = match method {
@@ -102,7 +102,7 @@ pub(crate) fn decide<'g>(
     let lacks_edges = search.windows.as_ref().is_some_and(|windows| windows.lacks_edges);
     assert!(!lacks_edges, "the known edges have no cycle");
     let refutation = refute(&mut search, level, method, likeliest, budget);
-    Ok(Outcome {
+    Ok(OrderSearch {
         refutation,
         times: times(&search),
     })

@@ -9,13 +9,12 @@ use std::path::Path;
 use partita_checker::Verdict;
 use partita_history::{Cause, History, Operation, Outcome, counted};
 use partita_stored_run::evidence::{Evidence, Extent};
-use partita_stored_run::{EndReason, Summary};
+use partita_stored_run::{EndReason, MOST_FREQUENT_ERROR, Summary};
 
 const UNCLEAR: &str = "answers not understood";
-const MOST_FREQUENT: &str = "most frequent error";
 const STDERR: &str = "end of the clients' standard error";
 /// The facts that are also printed on the terminal.
-pub(crate) const FACTS: [&str; 3] = [UNCLEAR, MOST_FREQUENT, STDERR];
+pub(crate) const FACTS: [&str; 3] = [UNCLEAR, MOST_FREQUENT_ERROR, STDERR];
 
 /// How much of a client program's standard error is shown.
 const STDERR_LINES: usize = 15;
@@ -99,7 +98,7 @@ pub(super) fn diagnose(
     let stuck = stuck.filter(|operation| operation.f != partita_history::object::CRASH);
     let error = most_frequent(stuck.filter_map(|operation| operation.error));
     if error.is_some() || summary.operations.is_empty() {
-        facts.extend(error.map(|error| (MOST_FREQUENT, error)));
+        facts.extend(error.map(|error| (MOST_FREQUENT_ERROR, error)));
         facts.extend(client_stderr(run).map(|text| (STDERR, text)));
     }
     facts

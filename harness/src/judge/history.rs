@@ -59,7 +59,7 @@ pub(crate) struct Explained {
     pub(crate) first: Option<Analysis>,
     /// The linearization of each of its valid keys.
     pub(crate) witnesses: Vec<Witness>,
-    /// Those of each model that took the history, if they were wanted.
+    /// The findings of each model that took the history, if they were wanted.
     pub(crate) findings: Vec<Findings>,
 }
 

@@ -32,13 +32,13 @@ pub(crate) struct Trace {
     pub(crate) slips: Vec<(u64, String)>,
     /// The nodes that have written events.
     pub(crate) writers: BTreeSet<String>,
-    /// That of each violation of the report.
+    /// The time and place of each violation of the report.
     pub(crate) sites: Vec<Site>,
     pub(crate) traced: Traced,
     pub(crate) may_mix_groups: bool,
 }
 
-/// Those of one group.
+/// The counts of elections and truncations in one group.
 #[derive(Default)]
 struct Counts {
     won: BTreeSet<u64>,
@@ -92,7 +92,7 @@ impl Trace {
         Trace::of_lines(name, |take| each_line(file, take))
     }
 
-    /// That of a simulated run.
+    /// The trace of a simulated run.
     pub(crate) fn of_text(text: &str) -> anyhow::Result<Trace> {
         Trace::of_lines(RunFile::Trace.name().into(), |take| {
             let _ = (1..)

@@ -86,7 +86,9 @@ pub(super) fn applied(doubt: &Doubt, mut summary: Summary) -> Summary {
                 format!("it also fails {suspects}")
             }
             Doubt::FailsAlone { suspects, shown, .. } => {
-                format!("it also fails {suspects}. That control showed: {shown}")
+                format!(
+                    "it also fails {suspects}. Partita tried that in a separate run, which showed: {shown}"
+                )
             }
             Doubt::NeverRight(_, shown) => format!("with one client and no fault: {shown}"),
             _ => continue,

@@ -143,7 +143,7 @@ fn a_write_that_was_read_and_is_gone_after_a_crash_is_no_mere_long_fork() {
                         7 at 9.000 s, and no later read had it.";
         assert!(told["story"].as_str().unwrap().starts_with(expected), "{told}");
         assert!(
-            told["name"] == "G-nonadjacent" && !told.to_string().contains("long fork"),
+            told["name"] == "G-nonadjacent" && told["gloss"].as_str().unwrap().starts_with("Vanished write"),
             "{told}"
         );
         let seen_again = format!("4 kill; 10 11 {read} [['r','x',{seven}],['r','y',{eight}]]");

@@ -30,7 +30,7 @@ const SEEN_WITHIN_NS: u64 = 500_000_000;
 
 /// What is known about the nodes involved in an anomaly.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Evidence {
+pub(crate) struct NodeContext {
     /// What led to it, in a few words: `n5 was cut off and still answered as leader`. None if that is not known.
     pub(crate) gist: Option<String>,
     /// The details; empty if nothing is known.
@@ -38,7 +38,7 @@ pub(crate) struct Evidence {
 }
 
 /// Collects the evidence for an anomaly.
-pub(crate) fn evidence(run: &Run, timeline: &Timeline, anomaly: &Anomaly) -> Evidence {
+pub(crate) fn evidence(run: &Run, timeline: &Timeline, anomaly: &Anomaly) -> NodeContext {
     // The time of an SQL test case is only that at which it was recorded.
     let is_sql = run
         .summary
@@ -46,7 +46,7 @@ pub(crate) fn evidence(run: &Run, timeline: &Timeline, anomaly: &Anomaly) -> Evi
         .iter()
         .any(|it| partita_checker::Model::is_sql(&it.model));
     if is_sql || run.history.get(anomaly.culprit).is_none() {
-        return Evidence::default();
+        return NodeContext::default();
     }
     let context = Context {
         run,
@@ -54,7 +54,7 @@ pub(crate) fn evidence(run: &Run, timeline: &Timeline, anomaly: &Anomaly) -> Evi
         labels: OpLabels::of(run, anomaly),
     };
     let (gist, claims) = context.claims(anomaly, timeline);
-    Evidence {
+    NodeContext {
         gist: gist.map(|gist| context.gist_in_words(&gist)),
         sentences: claims
             .iter()

@@ -49,7 +49,7 @@ pub(crate) fn cause_confidence(run: &Report<'_>) -> Option<String> {
     if let Some(first) = run.before_all_faults() {
         let time = clock(first.time.unwrap_or_default(), 3);
         return Some(format!(
-            "The first violation came at {time}, before any fault, so it needs none."
+            "The first violation came at {time}, before any fault, so no fault caused it."
         ));
     }
     let gist = run

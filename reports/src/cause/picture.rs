@@ -36,7 +36,7 @@ const LASTING_NS: u64 = 10_000_000;
 pub(crate) struct Picture {
     pub(crate) title: &'static str,
     is_shrunk: bool,
-    /// That of the anomaly, since the page of a shrunk run opens on the picture.
+    /// The story of the anomaly, since the page of a shrunk run opens on the picture.
     story: Option<String>,
     lanes: Vec<String>,
     pub(crate) rows: Vec<Row>,
@@ -217,7 +217,7 @@ fn elections(run: &Report<'_>, since: u64) -> Vec<Row> {
     rows
 }
 
-/// Those of pinned faults, if there are any. Otherwise the nearest to the anomaly's operations, and then the gravest.
+/// The hits of pinned faults, if there are any. Otherwise the nearest to the anomaly's operations, and then the gravest.
 fn chosen_hits<'a>(run: &'a Report<'_>, anomaly: Option<&Anomaly>, has_messages: bool) -> Vec<&'a Hit> {
     let cause_files = &run.cause_files;
     let pinned = cause_files.cause.iter().flat_map(|it| &it.pinned);

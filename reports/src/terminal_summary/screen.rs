@@ -373,7 +373,7 @@ fn work(run: &Report<'_>) -> impl Iterator<Item = (&'static str, String)> {
     all.into_iter()
 }
 
-/// Those that have neither passed nor been told, and then those that have passed.
+/// The checks that have neither passed nor been told, and then those that have passed.
 fn checks(run: &Report<'_>) -> impl Iterator<Item = (&'static str, String)> {
     // The reason of `assertions` says which of them were never reached, and that is a gap.
     let checks = run.summary.promises().into_iter().filter_map(|it| it.analysis);

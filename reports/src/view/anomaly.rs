@@ -104,7 +104,7 @@ struct Bar {
 #[derive(Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 enum Part {
-    /// The contradiction became certain when it completed.
+    /// Its result is wrong, or it is one of the transactions that contradict each other.
     Culprit,
     /// Belongs to the counterexample.
     Core,
@@ -156,7 +156,7 @@ fn draw(run: &Report<'_>, bands: &[Band], check: &Analysis, anomaly: &Anomaly) -
     let window = (from.position, to.position);
     let filter = KeyFilter::of(anomaly);
     let (context, left_out) = context(history, anomaly, &core, &named, &filter, window);
-    let mut drawn: Vec<(OpId, Part)> = core.iter().map(|&id| (id, part(anomaly, id))).collect();
+    let mut drawn: Vec<(OpId, Part)> = core.iter().map(|&id| (id, part(check, anomaly, id))).collect();
     drawn.extend(context.iter().map(|&id| (id, Part::Context)));
     drawn.sort_by_key(|&(id, _)| id);
     let drawn_ids: BTreeSet<OpId> = drawn.iter().map(|&(id, _)| id).collect();
@@ -245,12 +245,19 @@ fn attempt(partial: &Partial, drawn: &BTreeSet<OpId>) -> Attempt {
     }
 }
 
-fn part(anomaly: &Anomaly, id: OpId) -> Part {
-    if id == anomaly.culprit {
-        Part::Culprit
-    } else {
-        Part::Core
-    }
+/// The transaction that ends last may only be a witness, such as a reader that shows the order of two writes.
+fn part(check: &Analysis, anomaly: &Anomaly, id: OpId) -> Part {
+    let is_at_fault = match (&check.isolation, &anomaly.edges[..]) {
+        (None, _) => id == anomaly.culprit,
+        // The transactions that have observed it come first, and a lost update has two.
+        (Some(_), []) => {
+            let is_lost_update = anomaly.name == "lost-update";
+            let mut observers = anomaly.operations.iter().take(1 + usize::from(is_lost_update));
+            observers.any(|&it| it == id)
+        }
+        (Some(_), edges) => edges.iter().any(|it| it.before == id),
+    };
+    if is_at_fault { Part::Culprit } else { Part::Core }
 }
 
 /// The stretch of the history that the counterexample covers.

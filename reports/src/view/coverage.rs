@@ -44,7 +44,6 @@ struct Check<'a> {
     anomalies: usize,
     assumptions: &'a [String],
     keys: usize,
-    operations: u64,
     configurations: u64,
     /// Keys whose verdict is not valid: the key, its verdict, how many events of the history are known good.
     open_keys: Vec<(String, String, u32)>,
@@ -79,6 +78,33 @@ pub(super) fn coverage(run: &Run) -> TestCoverage<'_> {
     }
 }
 
+/// For a pass, a sentence that the faults of its plan were all that it tried. It has an example of each large family that is missing.
+pub(super) fn untried_faults(run: &Run) -> Option<String> {
+    let expected = &run.evidence.expected;
+    if run.verdict() != Verdict::Valid || run.plan.is_none() || expected.is_simulated {
+        return None;
+    }
+    let lacks = |prefix: &str| !run.summary.faults.keys().any(|it| it.starts_with(prefix));
+    let families = [
+        (
+            expected.faults.of_disks.is_empty() && lacks("torn-writes"),
+            "disks (`torn-writes`)",
+        ),
+        (lacks("clock-"), "clocks (`clock-jump`)"),
+        (
+            expected.has_replicas && lacks("membership"),
+            "members (`membership`)",
+        ),
+    ];
+    let missing = Vec::from_iter(families.iter().filter(|it| it.0).map(|it| it.1));
+    (!missing.is_empty()).then(|| {
+        format!(
+            "Faults that this run did not plan, such as those of {}. `partita list faults` names them all.",
+            missing.join(", ")
+        )
+    })
+}
+
 fn check<'a>(run: &Run, check: &'a Analysis) -> Check<'a> {
     let open = || check.keys.iter().filter(|key| key.verdict != Verdict::Valid);
     let name = |key: &Option<partita_history::Value>| key.as_ref().map_or("all".to_owned(), display::value);
@@ -95,7 +121,6 @@ fn check<'a>(run: &Run, check: &'a Analysis) -> Check<'a> {
         } else {
             check.keys.len()
         },
-        operations: check.keys.iter().map(|key| key.operations as u64).sum(),
         configurations: check.keys.iter().map(|key| key.configurations).sum(),
         open_keys: open()
             .take(KEYS_MAX)

@@ -111,7 +111,8 @@ pub(super) fn lines(history: &History) -> Vec<(f64, String)> {
                 text.extend((!span.nodes.is_empty()).then(|| format!(" on {}", span.nodes.join(", "))));
                 text.extend((what != span.nodes.join(", ")).then(|| format!(": {what}")));
                 text.extend(
-                    (clock(from, 3) != clock(to, 3)).then(|| format!(", between now and {}", clock(to, 3))),
+                    (clock(from, 3) != clock(to, 3))
+                        .then(|| format!(", at some time from {} to {}", clock(from, 3), clock(to, 3))),
                 );
                 text.extend(
                     probed

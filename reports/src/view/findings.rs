@@ -1,12 +1,13 @@
 //! The violations that a page lists, each with what its banner and its evidence say.
 
 use partita_checker::{Analysis, Verdict};
+use partita_history::clock;
 use partita_stored_run::diagram::MarkKind;
-use partita_stored_run::{Listed, STACK, history_queries};
+use partita_stored_run::{CheckKind, Listed, STACK, history_queries};
 use serde::Serialize;
 
 use super::anomaly::ANOMALIES_MAX;
-use super::seconds;
+use super::{logs, seconds};
 use crate::display;
 use crate::headline::{self, Headline};
 use crate::report::Report;
@@ -14,6 +15,10 @@ use crate::run_words::RunWords;
 
 /// So many violations that no operations show are listed.
 const OF_NODES_MAX: usize = 40;
+/// So many lines of a log are quoted for a crash without a stack trace.
+const LAST_LINES_MAX: usize = 12;
+/// Partita looks at the logs every 50 ms, so it may see a node's last line after its exit.
+const LOG_DELAY_NS: u64 = 100_000_000;
 
 #[derive(Default, Serialize)]
 pub(super) struct Finding {
@@ -31,6 +36,8 @@ pub(super) struct Finding {
     detail: Option<String>,
     /// A stack trace, or lines of a file.
     quote: Option<String>,
+    /// What the quote is, if it does not say that itself.
+    quote_title: Option<String>,
     /// The position of its drawing.
     anomaly: Option<usize>,
     invariant: Option<String>,
@@ -92,9 +99,7 @@ fn of_clients(run: &Report<'_>) -> Vec<Finding> {
 }
 
 fn of_nodes(run: &Report<'_>) -> Vec<Finding> {
-    let failed = run.summary.checks.iter();
-    let failed = failed.filter(|it| it.verdict == Verdict::Invalid && it.anomalies.is_empty());
-    let all = failed.flat_map(|check| listed(run, check).into_iter().map(move |it| (check, it)));
+    let all = all_of_nodes(run).into_iter();
     Vec::from_iter(all.take(OF_NODES_MAX).map(|(check, listed)| {
         let mut broken = run
             .summary
@@ -112,11 +117,16 @@ fn of_nodes(run: &Report<'_>) -> Vec<Finding> {
             .filter(|_| check.checker == "processes");
         let crash = crashes.find(|it| it.time == listed.time && listed.nodes.contains(&it.node));
         let (mut text, mut quote) = split(&run.sentence(invariant.map_or(&check.reason, |it| &it.story)));
+        let mut quote_title = None;
         if let Some(crash) = crash.filter(|it| !it.stack.is_empty()) {
             text = run.sentence(&format!("{} failed with: {}", crash.node, crash.last_words));
             quote = Some(crash.stack.clone());
         } else if check.checker == "processes" {
-            quote = quote.or(run.summary.facts.get(STACK).cloned());
+            // That stack is the first crash's, and crashes that the run has recorded have their own.
+            quote = quote.or(run.summary.facts.get(STACK).cloned().filter(|_| crash.is_none()));
+            if let Some((title, lines)) = end_of_log(run, &listed).filter(|_| quote.is_none()) {
+                (quote_title, quote) = (Some(title), lines);
+            }
         }
         Finding {
             check: check.checker.clone(),
@@ -125,10 +135,57 @@ fn of_nodes(run: &Report<'_>) -> Vec<Finding> {
             follows: listed.follows.is_some(),
             headline: text,
             quote,
+            quote_title,
             invariant: invariant.map(|it| it.name.clone()),
             ..Finding::default()
         }
     }))
+}
+
+/// What a node that has crashed without a stack trace logged last: a title, and the lines if there are any.
+fn end_of_log(run: &Report<'_>, crash: &Listed) -> Option<(String, Option<String>)> {
+    let [node] = &crash.nodes[..] else { return None };
+    let until = crash.time.map(|it| it + LOG_DELAY_NS);
+    let lines = logs::last_lines(run, node, until, LAST_LINES_MAX)?;
+    let by = until.map_or(String::new(), |it| format!(" by {}", clock(it, 3)));
+    Some(match lines.is_empty() {
+        true => (format!("{node} had logged nothing{by}"), None),
+        false => (
+            format!("The last lines that {node} had logged{by}"),
+            Some(lines.join("\n")),
+        ),
+    })
+}
+
+/// What the list of findings leaves out, in a sentence.
+pub(super) fn left_out(run: &Report<'_>) -> Option<String> {
+    let of_nodes = all_of_nodes(run).len().saturating_sub(OF_NODES_MAX);
+    let violations = (of_nodes + run.anomalies().skip(ANOMALIES_MAX).count()) as u64;
+    let keys = run.unexplained_keys();
+    let parts = [
+        (keys > 0).then(|| {
+            format!(
+                "violations on {} (see Checks)",
+                display::counted(keys, "more key")
+            )
+        }),
+        (violations > 0).then(|| {
+            format!(
+                "{} (see verdict.json)",
+                display::counted(violations, "more violation")
+            )
+        }),
+    ];
+    let parts = Vec::from_iter(parts.into_iter().flatten());
+    (!parts.is_empty()).then(|| format!("Not listed: {}.", parts.join(", and ")))
+}
+
+/// The violations that no operations show, each with its check.
+fn all_of_nodes<'a>(run: &'a Report<'_>) -> Vec<(&'a Analysis, Listed)> {
+    let failed = run.summary.checks.iter();
+    let failed = failed.filter(|it| it.verdict == Verdict::Invalid && it.anomalies.is_empty());
+    let all = failed.flat_map(|check| listed(run, check).into_iter().map(move |it| (check, it)));
+    all.collect()
 }
 
 /// The violations of a check. A simulation and a run of an earlier version list none, so the check stands for one.
@@ -146,7 +203,10 @@ fn listed(run: &Report<'_>, check: &Analysis) -> Vec<Listed> {
     let mut marks = run.messages.iter().flat_map(|it| &it.marks);
     vec![Listed {
         check: check.checker.clone(),
-        name: check.checker.clone(),
+        name: CheckKind::of(check)
+            .node_violation()
+            .unwrap_or(&check.checker)
+            .to_owned(),
         time: marks
             .find(|it| it.kind == MarkKind::Violation)
             .map(|it| it.time_us * 1_000),

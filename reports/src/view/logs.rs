@@ -1,5 +1,7 @@
 //! Merges the logs of all nodes, their messages and the faults, on the run's clock.
 
+use std::ops::Range;
+
 use partita_stored_run::diagram::State;
 use partita_stored_run::hit::What;
 use partita_stored_run::{Run, history_queries, log_times, log_timestamps};
@@ -66,7 +68,7 @@ struct NodeLines {
     cut: bool,
 }
 
-/// A line for the page: its time in seconds, the index of its source, and its text. After the nodes come faults, violations, messages and stalls.
+/// A line for the page: its time in seconds, the index of its source, and its text. After the nodes come faults, gaps in logs, messages and stalls.
 #[derive(Clone, Serialize)]
 struct Line(Option<f64>, usize, String);
 
@@ -128,23 +130,29 @@ fn merged(
     let (mut nodes, mut lines) = (Vec::new(), Vec::new());
     let ids = member_ids(&run.logs);
     for (all, log) in all.iter().zip(&run.logs) {
-        let (shown, left_out) = chosen(all.clone(), moment, share);
+        let (mut shown, mut next) = (0, 0);
+        for part in chosen(all, moment, share).into_iter().filter(|it| !it.is_empty()) {
+            let is_cut = log.cut && next == 0;
+            if part.start > next || is_cut {
+                let count = display::counted((part.start - next) as u64, "line");
+                let more = if is_cut { "more than " } else { "" };
+                let gap = format!("left out here: {more}{count} of the log of {}", log.node);
+                lines.push(Line(all[part.start].0, run.logs.len() + 1, clipped(&gap)));
+            }
+            (shown, next) = (shown + part.len(), part.end);
+            let part = all[part].iter();
+            lines.extend(part.map(|it| Line(it.0, it.1, clipped(&readable(&it.2, &ids)))));
+        }
         nodes.push(NodeLines {
             node: log.node.clone(),
-            shown: shown.len(),
-            left_out,
+            shown,
+            left_out: all.len() - shown,
             cut: log.cut,
         });
-        lines.extend(
-            shown
-                .into_iter()
-                .map(|it| Line(it.0, it.1, clipped(&readable(&it.2, &ids)))),
-        );
     }
     if run.summary.time_zero_us.is_some() {
         lines.extend_from_slice(sent);
         lines.extend(faults(run, nodes.len()).chain(stalls(run, nodes.len() + 3, share)));
-        lines.extend(violations(run, nodes.len() + 1));
         // Lines before the first stamp come first.
         lines.sort_by(|a, b| a.0.partial_cmp(&b.0).unwrap_or(std::cmp::Ordering::Equal));
     }
@@ -182,6 +190,26 @@ pub(super) fn excerpt<'a>(
     lines.into_iter().map(told).collect()
 }
 
+/// The last `most` lines that a node had logged by this time, or of its whole log. `None` if the run has not kept that log.
+pub(super) fn last_lines(run: &Run, node: &str, time_ns: Option<u64>, most: usize) -> Option<Vec<String>> {
+    let log = run.logs.iter().find(|it| it.node == node)?;
+    let zero_us = run.summary.time_zero_us;
+    let (times, _) = zero_us
+        .map(|it| log_times::of_log(run, log, it))
+        .unwrap_or_default();
+    let until_us = time_ns.map_or(i64::MAX, |it| (it / 1_000) as i64);
+    let later = times.iter().position(|it| *it > Some(until_us));
+    let lines = &log.lines[..later.unwrap_or(log.lines.len())];
+    // The lines of that time may be older than the part of the log that was read.
+    let is_known = !lines.is_empty() || !log.cut;
+    is_known.then(|| {
+        lines[lines.len().saturating_sub(most)..]
+            .iter()
+            .map(|it| clipped(it))
+            .collect()
+    })
+}
+
 fn clipped(line: &str) -> String {
     display::clip(&display::logged(line), LINE_CHARS_MAX)
 }
@@ -210,30 +238,23 @@ fn timed(run: &Run) -> (Vec<Vec<Line>>, bool) {
 }
 
 /// Chooses `share` lines: those around the moment, and the last ones.
-fn chosen(mut lines: Vec<Line>, moment: Option<f64>, share: usize) -> (Vec<Line>, usize) {
+fn chosen(lines: &[Line], moment: Option<f64>, share: usize) -> [Range<usize>; 2] {
     if lines.len() <= share {
-        return (lines, 0);
+        return [0..0, 0..lines.len()];
     }
-    let all = lines.len();
     let around = moment.map_or(0, |_| share * AROUND_PARTS.0 / AROUND_PARTS.1);
-    let tail = lines.split_off(all - (share - around));
+    let tail = lines.len() - (share - around);
     // A clock that a fault moved leaves stamps that are not in order.
     let middle = moment.and_then(|moment| {
         let far = |time: f64| (time - moment).abs();
-        let timed = lines
+        let timed = lines[..tail]
             .iter()
             .enumerate()
             .filter_map(|(i, line)| Some((i, far(line.0?))));
         timed.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(i, _)| i)
     });
-    let middle = middle.unwrap_or(lines.len());
-    let from = middle
-        .saturating_sub(around / 2)
-        .min(lines.len().saturating_sub(around));
-    let mut kept: Vec<Line> = lines.into_iter().skip(from).take(around).collect();
-    kept.extend(tail);
-    let left_out = all - kept.len();
-    (kept, left_out)
+    let from = (middle.unwrap_or(tail).saturating_sub(around / 2)).min(tail - around);
+    [from..from + around, tail..lines.len()]
 }
 
 /// Fault events, as log lines.
@@ -318,6 +339,12 @@ mod tests {
     }
 
     #[test]
+    fn the_last_lines_before_a_crash_end_at_its_time() {
+        let lines = last_lines(&run(), "n2", Some(20_500_000_000), 2).unwrap();
+        assert!(matches!(&lines[..], [a, b] if a.ends_with("n2 second 19") && b.ends_with("n2 second 20")));
+    }
+
+    #[test]
     fn an_excerpt_is_mostly_from_before_the_moment() {
         let run = run();
         let run = Report::new(&run, &[]);
@@ -341,6 +368,14 @@ mod tests {
             .collect();
         let expected: Vec<u64> = (15..25).chain(50..60).collect();
         assert_eq!(seconds, expected);
+        let gaps = lines.iter().filter(|it| it.1 == 3 && it.2.ends_with("n1"));
+        assert_eq!(
+            Vec::from_iter(gaps.map(|it| (it.0.unwrap() as u64, &*it.2))),
+            [
+                (15, "left out here: 15 lines of the log of n1"),
+                (50, "left out here: 25 lines of the log of n1")
+            ]
+        );
         assert_eq!((nodes[0].shown, nodes[0].left_out), (20, 40));
     }
 }

@@ -27,7 +27,9 @@ use serde::Serialize;
 
 pub(crate) use anomaly_operations::core;
 
-use partita_stored_run::{LEAK, Outcomes, Run, SHRUNK_STEPS, history_queries, shown_group};
+use partita_stored_run::{
+    LEAK, MOST_FREQUENT_ERROR, Outcomes, Run, SHRUNK_STEPS, history_queries, shown_group,
+};
 
 use crate::anomaly_context;
 use crate::cause::confidence::cause_confidence;
@@ -62,6 +64,10 @@ pub(crate) struct Page<'a> {
     /// The lines that the reason for any other verdict than invalid quotes.
     quote: Option<String>,
     findings: Vec<findings::Finding>,
+    /// What that list leaves out.
+    findings_left_out: Option<String>,
+    /// The most frequent error of the calls that hardly ever succeeded, with its count.
+    refusal: Option<String>,
     /// What a pass does not cover.
     gaps: Vec<String>,
     /// How far the cause is established.
@@ -72,7 +78,7 @@ pub(crate) struct Page<'a> {
     shrunk: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     picture: Option<Picture>,
-    /// Those of a shrunk test case, one on each line.
+    /// The steps of a shrunk test case, one on each line.
     #[serde(skip_serializing_if = "Option::is_none")]
     steps: Option<&'a String>,
     /// Further reasons for a verdict other than valid.
@@ -98,8 +104,6 @@ pub(crate) struct Page<'a> {
     more_charts: Vec<propagation::Propagation>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     resources: Vec<propagation::Propagation>,
-    /// How many anomalies are not drawn.
-    anomalies_left_out: usize,
     /// Whether one of the resources may leak.
     has_leak: bool,
     /// The Raft group whose roles are drawn, in words.
@@ -154,10 +158,13 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
         headline: headline.first_lines(),
         quote: findings::split(&headline.text).1,
         findings: findings::findings(run, &headline),
+        findings_left_out: findings::left_out(run),
+        refusal: (summary.facts.get(MOST_FREQUENT_ERROR)).map(|it| display::clip(it, display::WHY_CHARS_MAX)),
         gaps: (summary
             .promises_with(partita_stored_run::Standing::NotPromised)
             .filter(|_| run.verdict() == Verdict::Valid))
         .map(|it| run.sentence(it.reason))
+        .chain(coverage::untried_faults(run))
         .collect(),
         cause_confidence: cause_confidence(run),
         shrunk: run.cause_files.shrunk.as_deref(),
@@ -174,7 +181,6 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
         propagation: charts.next(),
         more_charts: charts.collect(),
         resources: propagation::of_resources(run, metrics_over_time::end_ns(run)),
-        anomalies_left_out: run.anomalies().skip(anomaly::ANOMALIES_MAX).count(),
         has_leak: summary.facts.contains_key(LEAK),
         group: summary.facts.get(shown_group::SHOWN),
         wrong_answers: wrong_answers::moments(run),

@@ -78,7 +78,7 @@ pub(super) fn charts(run: &Report<'_>, bands: &[Band], end_ns: u64) -> Vec<Propa
     charts.take(CHARTS_MAX).collect()
 }
 
-/// The same kind of chart for each resource of the nodes.
+/// A chart over time for each resource of the nodes.
 pub(super) fn of_resources(run: &Report<'_>, end_ns: u64) -> Vec<Propagation> {
     partita_stored_run::resources::series(&run.cause_files.resources)
         .filter_map(|it| chart(&it, None, &[], end_ns))

@@ -71,7 +71,7 @@ pub(super) fn readable(line: &str, ids: &[(&str, &str)]) -> String {
         })
 }
 
-/// That of a [`readable`] line. The first word of a level decides, since an `info` line may well mention an error.
+/// The level of a [`readable`] line. The first word of a level decides, since an `info` line may well mention an error.
 pub(super) fn level(line: &str) -> Option<Level> {
     let head = &line[..line.floor_char_boundary(LEVEL_WITHIN)];
     // glog and capnslog have one letter.

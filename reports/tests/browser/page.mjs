@@ -12,19 +12,25 @@ import { pathToFileURL } from "node:url";
 import { chromium } from "playwright-core";
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve("axe-core/axe.min.js"), "utf8");
-const SIZES = { desktop: { width: 1440, height: 900 }, phone: { width: 390, height: 844 } };
+const SIZES = { desktop: { width: 1280, height: 800 }, phone: { width: 390, height: 844 } };
 /** A machine may be busy with other tests: only what never comes is a finding. */
 const PATIENCE_MS = 300_000;
 /** What the first screen must show as the evidence of each kind of run. */
 const EVIDENCE = {
-  invalid: "#anomaly-box .bar.culprit", traced: ".log-picture .entry.term-1", crash: "pre.quote", outage: "#evidence .area-ok", valid: ".coverage",
+  invalid: "#anomaly-box .bar.culprit", traced: ".log-picture .entry.term-1", crash: "pre.quote:has-text('0: flush')",
+  exit: "pre.quote:has-text('out of handles')", replicas: "#evidence p:has-text('n2 with the checksum b2')", outage: "#evidence .area-ok",
+  refused: "pre.quote:has-text('507 no room left')", valid: ".coverage:has-text('clock-jump')",
 };
+/** The kinds that only add their evidence to what the others show. */
+const ONLY_EVIDENCE = ["exit", "replicas", "refused"];
 const [program, ...pages] = process.argv.slice(2);
 
 const findings = [];
 const browser = await chromium.launch({ executablePath: program, args: ["--no-sandbox", "--disable-gpu"], timeout: PATIENCE_MS });
 for (const path of pages) {
-  for (const [size, viewport] of Object.entries(SIZES)) await inspect(path, size, viewport);
+  for (const [size, viewport] of Object.entries(SIZES)) {
+    if (size === "desktop" || !ONLY_EVIDENCE.includes(basename(dirname(path)))) await inspect(path, size, viewport);
+  }
 }
 await browser.close();
 for (const finding of findings) console.log(`FOUND ${finding}`);
@@ -57,8 +63,9 @@ async function inspect(path, size, viewport) {
     await seen(page, kind, viewport, found);
     if (size === "desktop" && kind in EVIDENCE) await oneScreen(page, kind, viewport, found);
     if (kind === "traced") await replicatedLog(page, found);
-    else if (size === "desktop" && isReport) await keyboard(page, kind, found);
+    else if (size === "desktop" && isReport && !ONLY_EVIDENCE.includes(kind)) await keyboard(page, kind, found);
     if (size === "desktop" && kind === "invalid") await linked(context, address, found);
+    if (size === "desktop" && kind === "traced") await addresses(context, address, found);
     if (kind === "million") await figures(page, where());
     await accessible(page, found);
     if (kind === "invalid") await tabs(page, viewport, found);
@@ -98,13 +105,16 @@ async function seen(page, kind, viewport, found) {
 
 /** What happened, the whole run, the evidence and the steps are all in view, and the arrow keys move the cursor at once. */
 async function oneScreen(page, kind, viewport, found) {
-  for (const part of ["#headline", "#time svg .pinned", EVIDENCE[kind], "#steps .row.active", ...(kind === "valid" ? [] : [".findings [aria-pressed=true]"])]) {
+  for (const part of ["#headline", "#time svg .pinned", EVIDENCE[kind], "#steps .row.active", ...(["valid", "refused"].includes(kind) ? [] : [".findings [aria-pressed=true]"])]) {
     const isInView = await page.locator(part).first().evaluate((element) => new Promise((done) => {
       new IntersectionObserver(([entry]) => done(entry.isIntersecting && entry.intersectionRatio > 0.99)).observe(element);
     }));
     if (!isInView) found(`${part} is not in view`);
   }
   if (await page.evaluate(() => document.documentElement.scrollHeight) > viewport.height) found("the page scrolls");
+  if ((await page.locator("#steps input").boundingBox()).width < 150) found("the search field is too narrow for a few words");
+  const step = await page.locator("#steps .row.active").textContent();
+  if (kind === "invalid" && !step.includes("read x=900007")) found(`the page opens on a step that is not the wrong read: ${step}`);
   const cursor = () => page.evaluate(() => `${shared.state.moment} ${shared.state.line} ${document.querySelector("#steps .list").getAttribute("aria-activedescendant")}`);
   const before = await cursor();
   await page.keyboard.press("ArrowLeft");
@@ -166,6 +176,70 @@ async function linked(context, address, found) {
   await page.waitForSelector("#page[data-read=true]");
   if (await shown() !== before) found(`the link loses the cursor or the search: ${await shown()}`);
   await page.close();
+}
+
+/** All of the view that an address must restore. */
+function view(page) {
+  return page.evaluate(() => {
+    const shown = (selector) => [...document.querySelectorAll(selector)].filter((it) => it.offsetParent).map((it) => it.value || it.textContent);
+    const parts = [".findings [aria-pressed=true]", ".tabs [aria-pressed=true]", "#steps .row.active", "#steps select", "#steps input", ".panel .row.active", ".panel .detail", ".fields input"];
+    return JSON.stringify([shared.state, ...parts.map(shown)]);
+  });
+}
+
+/** Each view has an address that restores it, and Back returns through the views in turn. */
+async function addresses(context, address, found) {
+  const [page, other] = [await context.newPage(), await context.newPage()];
+  page.on("pageerror", (error) => found(`the script failed: ${error}`));
+  const open = async (tab, url) => {
+    await tab.goto("about:blank");
+    await tab.goto(url);
+    await tab.waitForSelector("#page[data-read=true]");
+  };
+  /** Lists are drawn when the browser gives a frame. */
+  const settled = async (tab) => {
+    await tab.bringToFront();
+    await tab.evaluate(() => new Promise((done) => { requestAnimationFrame(() => requestAnimationFrame(done)); }));
+    return view(tab);
+  };
+  const restored = async (name) => {
+    const expected = await settled(page);
+    await open(other, page.url());
+    const shown = await settled(other);
+    if (shown !== expected) found(`the address of ${name} opens ${shown} instead of ${expected}`);
+    await page.bringToFront();
+    return expected;
+  };
+  await open(page, address);
+  const views = [await restored("the first view")];
+  await page.locator(".findings button", { hasText: "Stale read" }).click();
+  views.push(await restored("a finding"));
+  await page.getByText("All operations on this key").click();
+  const ofKey = await restored("the operations on a key");
+  if (!(await page.locator(".panel .row.active").textContent()).includes("900007")) found(`the operations on the key don't open at the wrong read: ${ofKey}`);
+  await page.locator(".panel .row.active + .row").click();
+  await page.getByText("Link to this operation").click();
+  views.push(await restored("an operation"));
+  if (!views.at(-1).includes("Stale read")) found("the link to an operation leaves its finding");
+  await openTab(page, "Faults");
+  for (const expected of views.reverse()) {
+    await page.goBack();
+    const shown = await settled(page);
+    if (shown !== expected) found(`Back leads to ${shown} instead of ${expected}`);
+  }
+
+  await page.getByLabel("Show", { exact: true }).selectOption("logs");
+  await page.locator("#steps .list").press("Home");
+  for (const line of ["the first log line", "the second log line", "the third log line"]) {
+    await restored(line);
+    await page.locator("#steps .list").press("ArrowDown");
+  }
+  const menu = page.locator("#steps").getByLabel("Node");
+  await menu.selectOption("n3");
+  const before = page.url();
+  await menu.press("ArrowRight");
+  if (await menu.inputValue() !== "n3" || page.url() === before) found("in the menu of nodes, the arrow keys don't step");
+  await Promise.all([page.close(), other.close()]);
 }
 
 /** The page opens at the broken invariant. Keys, the evidence, the findings, the cursor and a link move the picture. */

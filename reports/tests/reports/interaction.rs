@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use partita_reports::write;
+use partita_stored_run::MOST_FREQUENT_ERROR;
 use serde_json::json;
 
 use crate::browser::browser;
@@ -72,11 +73,20 @@ fn every_kind_of_report_can_be_used_by_everybody() {
         rate: 80,
         ..Course::default()
     };
+    let mut refused = sample::not_exercised(&course);
+    let refusal = (
+        MOST_FREQUENT_ERROR.to_owned(),
+        "HTTP 507 no room left (67 of 67)".to_owned(),
+    );
+    refused.summary.facts.extend([refusal]);
     let samples = [
         ("valid", sample::valid(&course)),
         ("invalid", sample::invalid(&course)),
         ("traced", sample::invalid(&course)),
         ("crash", sample::valid(&course)),
+        ("exit", sample::valid(&course)),
+        ("replicas", sample::valid(&course)),
+        ("refused", refused),
         ("outage", sample::valid(&course)),
         ("unknown", sample::unknown(&course)),
         ("untimed", sample::untimed()),
@@ -95,6 +105,14 @@ fn every_kind_of_report_can_be_used_by_everybody() {
                     crate::add_violation(&directory, "processes", "crash in flush", "n2 ended by itself", time);
                     let crash = json!({"node": "n2", "time": time, "last_words": "no log", "message": "", "functions": [], "stack": "0: flush\n1: main"});
                     fs::write(directory.join("circumstances.json"), json!({"crashes": [crash]}).to_string()).unwrap();
+                }
+                "exit" => {
+                    crate::add_violation(&directory, "processes", "crash", "n2 ended by itself", time);
+                    fs::write(directory.join("nodes/n2/node.log"), "started\nout of handles\n").unwrap();
+                }
+                "replicas" => {
+                    let reason = "n1 and n2 had different states: n1, n3 with the checksum a1 against n2 with the checksum b2";
+                    crate::add_violation(&directory, "replicas", "replicas disagree", reason, time);
                 }
                 "outage" => crate::add_violation(&directory, "max-outage", "outage", "for 4 s no write succeeded", time),
                 _ => {}

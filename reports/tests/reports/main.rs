@@ -4,6 +4,7 @@ mod browser;
 mod cause;
 mod escaping;
 mod files;
+mod findings;
 mod interaction;
 mod legacy;
 mod messages;

@@ -19,7 +19,7 @@ pub enum Doubt {
         suspects: String,
         shown: String,
     },
-    /// The same, and no read there was ever right.
+    /// These checks fail in the control too, and no read there was ever right.
     NeverRight(Vec<CheckKind>, String),
     /// Virtual time has refused or faked these calls, and no run in real time has had the violation.
     UnlikeLinux(String),

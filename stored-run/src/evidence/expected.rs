@@ -96,7 +96,7 @@ pub enum Counted {
 pub struct Faults {
     /// Each as it was asked for, such as `kill:all`, with the planned faults of which one must take effect.
     pub asked: Vec<(String, BTreeSet<u64>)>,
-    /// Those that must take effect themselves.
+    /// The faults that must take effect themselves.
     pub required: Vec<PlannedFault>,
     /// The names of those that are steps of test cases.
     pub of_test_cases: Vec<String>,
@@ -126,7 +126,7 @@ pub struct AtSnapshot {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Probe {
-    /// Those that its event names, or else all.
+    /// The nodes that its event names, or else all.
     Nodes,
     Cluster,
 }

@@ -132,7 +132,7 @@ pub struct Tried {
     pub test_cases: u64,
     /// How many different data directories the store has recovered from, outside test cases.
     pub crash_states: u64,
-    /// The same for those with a flipped bit.
+    /// How many data directories with a flipped bit the store was started on.
     pub flipped_bits: u64,
     /// The faults of those states, and those that were aimed at a recorded call and struck.
     pub faults: BTreeSet<String>,

@@ -12,9 +12,9 @@ pub struct FaultTally {
     pub planned: u64,
     /// Not applied.
     pub skipped: u64,
-    /// Those that were applied.
+    /// The results of the faults that were applied.
     pub all: FaultEffects,
-    /// The same, counted for each node that was hit, by its role.
+    /// The results of the applied faults, counted for each node that was hit, by its role.
     pub by_role: BTreeMap<String, FaultEffects>,
 }
 

@@ -78,7 +78,7 @@ impl Effort {
             .unwrap_or_else(|| "see in the report what the probes of the faults found".into())
     }
 
-    /// The same, if the load or the number of faults has made it weak.
+    /// What to change if the load or the number of faults has made a run weak.
     pub fn remedy_of_load(&self, outage_share: f64, rate_share: Option<f64>) -> Option<String> {
         Some(if outage_share > OUTAGE_SHARE_MAX && self.injected_faults > 0 {
             "give the system more time between faults: a longer --time-limit, a longer --nemesis-interval, or fewer faults \

@@ -40,7 +40,7 @@ pub struct Secrets {
 }
 
 impl Secrets {
-    /// Those of the environment and of the run's definition, and those that the system has shown under a telling name.
+    /// The secrets of the environment and of the run's definition, and those that the system has shown under a telling name.
     pub fn of(run: &Run) -> Secrets {
         let definition = fs::read_to_string(RunFile::Definition.of(&run.directory)).ok();
         let environment =
@@ -87,7 +87,7 @@ impl Secrets {
         }
     }
 
-    /// Those that are known before the run in this directory has any result.
+    /// The secrets that are known before the run in this directory has any result.
     pub fn given(directory: &Path) -> Secrets {
         Secrets::of(&Run {
             directory: directory.to_owned(),

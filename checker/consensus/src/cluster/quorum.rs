@@ -2,7 +2,7 @@
 
 use super::{Cluster, Term};
 use crate::event::{Event, Kind, Name, Position, Voters};
-use crate::evidence::{ACK, Evidence, LOG, MEMBERS, PROPOSE, START};
+use crate::evidence::{ACK, LOG, MEMBERS, PROPOSE, START, TraceEvidence};
 
 /// Every set of voters with which a node may have decided, while its log grew from the index `since` to `end`. `None` if one is unknown.
 /// The latest comes first.
@@ -57,7 +57,7 @@ pub(crate) fn leaders_end(cluster: &Cluster, term: u64) -> Option<Position> {
 }
 
 /// What [`possible_voters`] relies on.
-pub(crate) fn evidence_of_voters(cluster: &Cluster) -> Evidence {
+pub(crate) fn evidence_of_voters(cluster: &Cluster) -> TraceEvidence {
     if cluster.entries.has_applied_changes {
         MEMBERS | START | LOG
     } else {
@@ -70,7 +70,7 @@ pub(crate) struct Shortfall {
     /// A clause.
     pub(crate) why: String,
     pub(crate) lines: Vec<u64>,
-    pub(crate) needs: Evidence,
+    pub(crate) needs: TraceEvidence,
 }
 
 /// Returns `None` if the index may be committed at this event.
@@ -131,7 +131,7 @@ pub(crate) fn shortfall(cluster: &Cluster, event: &Event, index: u64) -> Option<
                 format!("only {}", holders.join(", "))
             };
             let what = if needed > index {
-                "it together with an entry of"
+                "both it and an entry of the leader's own"
             } else {
                 "it in"
             };

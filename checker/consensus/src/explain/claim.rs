@@ -21,15 +21,20 @@ pub enum Removal {
 pub enum Claim {
     /// The trace has no times up to the read.
     Untimed,
-    /// So many commands first appeared during the write: none, or too many to follow.
-    Unlinked { candidates: usize },
-    /// The other claims are about this candidate. `harmed` candidates have one of `Removed`, `Elected` and `Replaced`.
-    Linked {
-        entry: (u64, u64),
-        candidates: usize,
-        harmed: usize,
+    /// No command got a new entry during the write, or too many did to follow them.
+    Unlinked { commands: usize },
+    /// Several commands got new entries during the write, and any of them may be the write. `committed` has the entry of each that a
+    /// node committed before the answer. `lost` counts those that a later leader lacked, or that another entry replaced.
+    Several {
+        commands: usize,
+        committed: Vec<(u64, u64)>,
+        lost: usize,
     },
-    /// The first node whose commit index reached it, before the answer.
+    /// The entry that the later claims are about. If it is not the only command, it is the first that was committed and then lost.
+    Linked { entry: (u64, u64), is_the_only: bool },
+    /// During the write, the command of that entry was also in this one.
+    AlsoIn { entry: (u64, u64) },
+    /// A node that had the entry treated it as committed, before the answer.
     Committed { node: String },
     /// Who had it on disk at the answer.
     Stored { nodes: Vec<String> },
@@ -49,6 +54,6 @@ pub enum Claim {
     Replaced { node: String, term: u64 },
     /// What the process that answered the read had applied last by then.
     ReaderApplied { node: String, index: u64 },
-    /// Nothing harmed it until the read had ended.
+    /// Until the read had ended, no node lost or replaced the entry, and no leader lacked it.
     Unharmed,
 }

@@ -1,6 +1,7 @@
 //! The state of every node after each event of a trace. A long trace is thinned, but each frame that stays is exact.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::rc::Rc;
 
 use serde::Serialize;
@@ -50,6 +51,8 @@ pub struct NodeState {
 pub struct Frame {
     /// In its file, counted from 1.
     pub line: u64,
+    /// Its position among all events, counted from 1. A gap between those of two frames shows how many are left out.
+    pub ordinal: u64,
     /// It happened no earlier than so many nanoseconds into the run.
     pub time: Option<u64>,
     /// Whose event it is.
@@ -60,18 +63,18 @@ pub struct Frame {
     pub indexes: Option<(u64, u64)>,
     /// Whether it is more than the replication of entries, as an election or a restart is.
     pub is_notable: bool,
-    /// Frames of the lowest rank are left out first.
+    /// Whether it is the arrival of a read at its node, or the answer to one.
+    pub is_read: bool,
+    /// Frames of the lowest rank are left out first. Each rank has half as many frames as the one below, spread evenly.
     pub rank: u32,
     /// Frames share the states that have not changed.
     pub nodes: Vec<Rc<NodeState>>,
 }
 
-impl Frame {
-    /// Each rank has half as many frames as the one below, spread evenly.
-    pub fn rank(ordinal: u64, is_notable: bool, is_near: bool) -> u32 {
-        ordinal.trailing_zeros() + 8 * u32::from(is_notable) + 16 * u32::from(is_near)
-    }
-}
+/// The ranks that a frame gains if it is notable, if it is near a marked line, and if it may belong to a wrong answer.
+const NOTABLE_RANKS: u32 = 8;
+const NEAR_RANKS: u32 = 16;
+const WRONG_ANSWER_RANKS: u32 = 24;
 
 /// What a node's present process has shown, beside its disk.
 #[derive(Default)]
@@ -162,7 +165,7 @@ impl Process {
         }
     }
 
-    /// Those that it says it uses, unless its log has a later change that counts once it is appended.
+    /// The voters that the node says it uses, unless its log has a later change that counts once it is appended.
     fn voters<'a>(&self, reader: &'a Reader) -> Option<&'a Voters> {
         let cluster = &reader.cluster;
         let said = cluster.nodes.get(&self.id)?.voters.as_ref();
@@ -180,19 +183,23 @@ impl Process {
 pub struct Frames {
     /// In the order of the trace.
     pub kept: Vec<Frame>,
-    /// How many there would be without thinning.
-    pub events: u64,
+    events: u64,
+    /// How many of the events were no part of a read.
+    others: u64,
     reader: Reader,
     marked: BTreeSet<u64>,
+    wrong_answers: Vec<(String, Range<u64>)>,
     lowest_rank: u32,
     processes: BTreeMap<String, Process>,
 }
 
 impl Frames {
-    /// The frames of these lines get the rank `u32::MAX`.
-    pub fn marking(marked: BTreeSet<u64>) -> Frames {
+    /// The frames of the `marked` lines get the rank `u32::MAX`. Each of the `wrong_answers` is a node and the time in which it worked
+    /// on that answer. Its reads in that time are the last of the others to be left out.
+    pub fn marking(marked: BTreeSet<u64>, wrong_answers: Vec<(String, Range<u64>)>) -> Frames {
         Frames {
             marked,
+            wrong_answers,
             ..Frames::default()
         }
     }
@@ -230,11 +237,12 @@ impl Frames {
             .range(event.line.saturating_sub(NEAR)..=event.line + NEAR)
             .next()
             .is_some();
-        // They change no log, and would crowd out the events that do.
-        if matches!(event.kind, Kind::Read | Kind::Follow | Kind::Serve) && !is_near {
-            return;
-        }
+        let is_of_read = matches!(event.kind, Kind::Read | Kind::Follow | Kind::Serve);
+        let is_of_wrong_answer = matches!(event.kind, Kind::Read | Kind::Serve)
+            && (self.wrong_answers.iter())
+                .any(|(by, during)| *by == node && reader.time.is_some_and(|it| during.contains(&it)));
         self.events += 1;
+        self.others += u64::from(!is_of_read);
         // A node that is cut off asks for votes without end.
         let is_notable = matches!(event.kind, Kind::Start | Kind::Wipe)
             || happened
@@ -243,7 +251,13 @@ impl Frames {
             || event.kind == Kind::Propose && event.snapshot.is_some();
         let rank = match self.marked.contains(&event.line) {
             true => u32::MAX,
-            false => Frame::rank(self.events, is_notable, is_near),
+            false if is_of_wrong_answer => self.events.trailing_zeros() + WRONG_ANSWER_RANKS,
+            false if is_near => {
+                self.events.trailing_zeros() + NEAR_RANKS + NOTABLE_RANKS * u32::from(is_notable)
+            }
+            // Reads change no log, and would crowd out the events that do.
+            false if is_of_read => 0,
+            false => 1 + self.others.trailing_zeros() + NOTABLE_RANKS * u32::from(is_notable),
         };
         if rank < self.lowest_rank {
             return;
@@ -266,6 +280,7 @@ impl Frames {
             .or(event.snapshot.map(|it| it.index));
         self.kept.push(Frame {
             line: event.line,
+            ordinal: self.events,
             time: reader.time,
             node,
             what: words::event(reader, &happened, line),
@@ -273,6 +288,7 @@ impl Frames {
                 .map(|it| (it.0.index, it.1.index))
                 .or(named.map(|it| (it, it))),
             is_notable,
+            is_read: matches!(event.kind, Kind::Read | Kind::Serve),
             rank,
             nodes: nodes.collect(),
         });

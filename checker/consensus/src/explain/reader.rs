@@ -39,14 +39,14 @@ pub(super) struct Happened {
     pub(super) transition: Option<Transition>,
     /// The highest index that it shows the node to take for committed.
     pub(super) commit: u64,
-    /// The first entry that was on the node's disk before, and is not now.
-    pub(super) lost: Option<Position>,
+    /// The first entry that was on the node's disk before and is not now, and the index of the last such entry.
+    pub(super) lost: Option<(Position, u64)>,
 }
 
 #[derive(Default)]
 pub(super) struct Reader {
     pub(super) cluster: Cluster,
-    /// That of the last clock line.
+    /// The time of the last clock line.
     pub(super) time: Option<u64>,
     /// As in a check, nothing after this line is read.
     pub(super) malformed: Option<u64>,
@@ -86,7 +86,10 @@ impl Reader {
         let happened = Happened {
             transition: transition::of(&self.cluster, &event, &effect),
             commit: effect.commit,
-            lost: disks.and_then(|(old, new)| old.first_lost(new, self.cluster.protocol)),
+            lost: disks.and_then(|(old, new)| {
+                let first = old.first_lost(new, self.cluster.protocol)?;
+                Some((first, old.last_lost(new, self.cluster.protocol)?))
+            }),
             event: event.clone(),
         };
         self.cluster.finish(event, effect);

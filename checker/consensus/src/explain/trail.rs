@@ -1,9 +1,10 @@
 //! Follows an acknowledged write through a trace: to its entry, to the nodes that had it, and to what removed it.
 //!
 //! A trace has only hashes of commands, so the link is time. A write's entry can't appear before its client has sent it, and should
-//! appear before the answer. Each command that does so is a candidate.
+//! appear before the answer. Each entry that does so is a candidate. A client's retry puts one command into several entries, of which
+//! only one has to survive. So the candidates are grouped by their commands, and each command is told by its surviving entry.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::claim::{Claim, Removal};
 use super::reader::{Happened, Reader};
@@ -21,8 +22,10 @@ struct Candidate {
     entry: Entry,
     line: u64,
     holders: BTreeSet<String>,
-    /// Those that have acknowledged it.
+    /// The nodes that have acknowledged it.
     vouchers: BTreeSet<String>,
+    /// The nodes whose last event about its index had this entry, whether they stored, sent or applied it.
+    carriers: BTreeSet<String>,
     committed: Option<(u64, Claim)>,
     at_answer: Option<[Vec<String>; 2]>,
     later: Vec<(u64, Claim)>,
@@ -34,6 +37,17 @@ impl Candidate {
         entry.index == self.entry.index
             && entry.content == self.entry.content
             && (!is_raft || entry.term == self.entry.term)
+    }
+
+    fn position(&self) -> (u64, u64) {
+        (self.entry.index, self.entry.term)
+    }
+
+    /// An entry that nobody has committed may be lost in any correct run.
+    fn is_lost_after_commit(&self) -> bool {
+        let is_loss = |it: &Claim| matches!(it, Claim::Elected { .. } | Claim::Replaced { .. });
+        (self.committed.as_ref())
+            .is_some_and(|(committed, _)| self.later.iter().any(|it| it.0 > *committed && is_loss(&it.1)))
     }
 
     fn note(&mut self, line: u64, claim: Claim) {
@@ -113,12 +127,20 @@ impl Candidate {
                 },
             );
         }
-        if *commit >= index && self.at_answer.is_none() {
+        let is_gone =
+            is_own == Some(false) || reader.cluster.has(LOG) && disk.is_some_and(|it| it.at(index).is_none());
+        if is_own == Some(true) {
+            self.carriers.insert(node.into());
+        } else if is_own == Some(false) || is_gone && matches!(event.kind, Kind::Start | Kind::Stored) {
+            self.carriers.remove(node);
+        }
+        // A commit index says nothing of which entry it covers, once the index has had two.
+        let has_rival = self.later.iter().any(|it| matches!(it.1, Claim::Replaced { .. }));
+        let has_it = is_own.unwrap_or_else(|| self.carriers.contains(node) && !has_rival);
+        if has_it && *commit >= index && self.at_answer.is_none() {
             self.committed
                 .get_or_insert_with(|| (line, Claim::Committed { node: node.into() }));
         }
-        let is_gone =
-            is_own == Some(false) || reader.cluster.has(LOG) && disk.is_some_and(|it| it.at(index).is_none());
         match event.kind {
             Kind::Start | Kind::Stored if is_own == Some(true) => {
                 self.holders.insert(node.into());
@@ -150,7 +172,7 @@ pub struct Trail {
     read_at: Option<String>,
     applied_there: Option<(u64, Claim)>,
     candidates: Vec<Candidate>,
-    count: usize,
+    has_too_many: bool,
 }
 
 impl Trail {
@@ -202,17 +224,17 @@ impl Trail {
                     .range(earlier)
                     .any(|it| it.1.0 == entry.content);
             if is_new && !is_adopted && !self.candidates.iter().any(|it| it.is(entry, cluster.is_raft())) {
-                self.count += 1;
-                self.candidates
-                    .extend((self.count <= CANDIDATES_MAX).then(|| Candidate {
-                        entry: entry.clone(),
-                        line: event.line,
-                        holders: BTreeSet::new(),
-                        vouchers: BTreeSet::new(),
-                        committed: None,
-                        at_answer: None,
-                        later: Vec::new(),
-                    }));
+                self.has_too_many |= self.candidates.len() == CANDIDATES_MAX;
+                self.candidates.extend((!self.has_too_many).then(|| Candidate {
+                    entry: entry.clone(),
+                    line: event.line,
+                    holders: BTreeSet::new(),
+                    vouchers: BTreeSet::new(),
+                    carriers: BTreeSet::new(),
+                    committed: None,
+                    at_answer: None,
+                    later: Vec::new(),
+                }));
             }
         }
         self.candidates
@@ -232,26 +254,61 @@ impl Trail {
         if self.reader.time < Some(self.read_ended) {
             return vec![(None, Claim::Untimed)];
         }
-        // An entry that nobody had committed is lost in any correct run, and is hardly the one that got an answer.
-        let likeliest = self
-            .candidates
-            .iter()
-            .min_by_key(|it| (it.committed.is_none(), it.later.is_empty()));
-        let Some(chosen) = likeliest.filter(|_| self.count <= CANDIDATES_MAX) else {
-            return vec![(
-                None,
-                Claim::Unlinked {
-                    candidates: self.count,
-                },
-            )];
+        let commands = self.commands();
+        if commands.is_empty() || self.has_too_many {
+            let commands = commands.len();
+            return vec![(None, Claim::Unlinked { commands })];
+        }
+        if let [only] = commands[..] {
+            return self.claims_about(only, true);
+        }
+        let lost = Vec::from_iter(commands.iter().filter(|it| it.is_lost_after_commit()));
+        let committed = commands.iter().filter(|it| it.committed.is_some());
+        let several = Claim::Several {
+            commands: commands.len(),
+            committed: committed.map(|it| it.position()).collect(),
+            lost: lost.len(),
         };
-        let linked = Claim::Linked {
-            entry: (chosen.entry.index, chosen.entry.term),
-            candidates: self.count,
-            harmed: self.candidates.iter().filter(|it| !it.later.is_empty()).count(),
+        let mut claims = vec![(None, several)];
+        match lost.first() {
+            Some(first) => claims.extend(self.claims_about(first, false)),
+            None => claims.extend(self.applied_there.as_ref().map(placed)),
+        }
+        claims
+    }
+
+    /// For each command, the one of its entries that fared best, in the order of their positions.
+    fn commands(&self) -> Vec<&Candidate> {
+        let harm = |it: &Candidate| {
+            (
+                it.committed.is_none(),
+                it.is_lost_after_commit(),
+                !it.later.is_empty(),
+            )
         };
-        let placed = |it: &(u64, Claim)| (Some(it.0), it.1.clone());
-        let mut claims = vec![(Some(chosen.line), linked)];
+        let mut by_hash = BTreeMap::new();
+        for candidate in &self.candidates {
+            if let Content::Command(hash) = candidate.entry.content {
+                let best = by_hash.entry(hash).or_insert(candidate);
+                if harm(candidate) <= harm(best) {
+                    *best = candidate;
+                }
+            }
+        }
+        let mut commands = Vec::from_iter(by_hash.into_values());
+        commands.sort_by_key(|it| it.position());
+        commands
+    }
+
+    fn claims_about(&self, chosen: &Candidate, is_the_only: bool) -> Vec<(Option<u64>, Claim)> {
+        let entry = chosen.position();
+        let mut claims = vec![(Some(chosen.line), Claim::Linked { entry, is_the_only })];
+        let copies = (self.candidates.iter())
+            .filter(|it| it.entry.content == chosen.entry.content && it.position() != entry);
+        claims.extend(copies.take(LATER_MAX).map(|it| {
+            let entry = it.position();
+            (Some(it.line), Claim::AlsoIn { entry })
+        }));
         claims.extend(chosen.committed.as_ref().map(placed));
         let ([stored, acknowledged], cluster) =
             (chosen.at_answer.clone().unwrap_or_default(), &self.reader.cluster);
@@ -277,4 +334,8 @@ impl Trail {
     pub fn sentence(&self, claim: &Claim) -> String {
         words::claim(claim, self.reader.term_word())
     }
+}
+
+fn placed((line, claim): &(u64, Claim)) -> (Option<u64>, Claim) {
+    (Some(*line), claim.clone())
 }

@@ -168,7 +168,10 @@ pub(super) fn event(
             .filter(|_| event.kind == Kind::Propose)
             .map(|it| format!(", with commit index {it}")),
     );
-    text.extend(lost.map(|it| format!("; its log has lost {}", position(reader, it))));
+    text.extend(lost.map(|(first, last)| match first.index == last {
+        true => format!("; its log has lost {}", position(reader, first)),
+        false => format!("; its log has lost the entries from {} to {last}", first.index),
+    }));
     match *transition {
         Some(Transition::Elected(won)) => {
             let voters = listed(&reader.voters_for(&event.by, won), "no other node");
@@ -178,40 +181,67 @@ pub(super) fn event(
     }
 }
 
+/// What became of those among several commands that were committed.
+fn commits(committed: &[(u64, u64)], lost: usize) -> String {
+    const WHEN: &str = "committed before the client got its answer";
+    let which = match committed {
+        [] => return format!("The trace shows none of them as {WHEN}."),
+        [(index, _)] => format!("One of them was {WHEN}, at index {index}"),
+        [(first, _), .., (last, _)] => {
+            format!(
+                "{} of them were {WHEN}, at indexes from {first} to {last}",
+                committed.len()
+            )
+        }
+    };
+    match (committed.len(), lost) {
+        (1, 0) => format!("{which}. The trace does not show it as lost when the read ended."),
+        (1, _) => format!("{which}. It was lost before the read ended."),
+        (_, 0) => format!("{which}. The trace shows none of these as lost when the read ended."),
+        (_, 1) => format!("{which}. One of these was lost before the read ended."),
+        _ => format!("{which}. {lost} of these were lost before the read ended."),
+    }
+}
+
 pub(super) fn claim(claim: &Claim, word: &str) -> String {
     const UNLINKED: &str = "so the write can't be linked to an entry";
     match claim {
         Claim::Untimed => format!("The trace has no times for these operations, {UNLINKED}."),
-        Claim::Unlinked { candidates: 0 } => {
-            format!("No new command appeared in the trace meanwhile, {UNLINKED}.")
+        Claim::Unlinked { commands: 0 } => {
+            format!("No command got a new entry during the write, {UNLINKED}.")
         }
-        Claim::Unlinked { candidates } => {
-            format!("{candidates} commands appeared in the trace meanwhile, {UNLINKED}.")
+        Claim::Unlinked { .. } => {
+            format!("The trace has too many new entries during the write, {UNLINKED}.")
         }
+        Claim::Several {
+            commands,
+            committed,
+            lost,
+        } => format!(
+            "{commands} commands got new entries during the write, and the trace does not say which of them is the write. {}",
+            commits(committed, *lost)
+        ),
         Claim::Linked {
             entry: (index, term),
-            candidates: 1,
-            ..
-        } => {
+            is_the_only: true,
+        } => format!(
+            "Only one command got a new entry during the write, so the write is taken to be entry {index} of {word} {term}."
+        ),
+        Claim::Linked {
+            entry: (index, term), ..
+        } => format!("The rest is about the first that was lost: entry {index} of {word} {term}."),
+        Claim::AlsoIn { entry: (index, term) } => {
             format!(
-                "One new command appeared in the trace meanwhile, and is taken for the write: entry {index} of {word} {term}."
+                "The same command was also in entry {index} of {word} {term}, which is not followed here."
             )
         }
-        Claim::Linked {
-            entry: (index, term),
-            candidates,
-            harmed,
-        } => format!(
-            "{candidates} new commands appeared meanwhile, and the trace does not say which is the write. It shows a loss for {harmed} of \
-             them. The one that is followed here is entry {index} of {word} {term}."
-        ),
-        Claim::Committed { node } => format!("{node} was the first to take that index for committed."),
+        Claim::Committed { node } => format!("{node} treated the entry as committed."),
         Claim::Stored { nodes } => format!(
             "When the client got its answer, {} had stored the entry.",
             listed(nodes, "no node")
         ),
         Claim::Acknowledged { nodes } => format!(
-            "By the time of the answer, {} had acknowledged it in its {word}.",
+            "When the client got its answer, {} had acknowledged it to the leader of its {word}.",
             listed(nodes, "no node")
         ),
         Claim::Removed {
@@ -251,7 +281,7 @@ pub(super) fn claim(claim: &Claim, word: &str) -> String {
             format!("{node} had another entry at that index, of {word} {term}.")
         }
         Claim::ReaderApplied { node, index } => {
-            format!("The last entry that {node} had applied when the read ended was {index}.")
+            format!("When the read ended, {node} had applied the log up to index {index}.")
         }
         Claim::Unharmed => "Until the read ended, the trace shows no loss of this entry.".into(),
     }

@@ -1,6 +1,6 @@
 //! A state gets each command once, in the order of the log (Raft, section 5.3).
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::event::Content;
 use crate::evidence::AFTER;
 
@@ -11,7 +11,7 @@ pub(crate) const INVARIANT: Invariant = Invariant {
     start: || Box::new(check),
 };
 
-fn check(&Step { cluster, event, .. }: &Step<'_>) -> Option<Breach> {
+fn check(&NodeStep { cluster, event, .. }: &NodeStep<'_>) -> Option<Breach> {
     let (after, at) = (event.after?, event.entry.as_ref()?.position());
     if after >= at.index {
         return Some(Breach::new(

@@ -1,7 +1,7 @@
 //! If members change when their entry is applied, a candidate may be one change behind its own log, but not two. The quorums of voters
 //! that are two changes apart need not meet (Ongaro's thesis, section 4.1).
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::event::Kind;
 use crate::evidence::{APPLY, ASK, ENTRY, MEMBERS, START, VOTERS};
 
@@ -13,9 +13,9 @@ pub(crate) const INVARIANT: Invariant = Invariant {
 };
 
 fn check(
-    &Step {
+    &NodeStep {
         cluster, node, event, ..
-    }: &Step<'_>,
+    }: &NodeStep<'_>,
 ) -> Option<Breach> {
     let term = event
         .term_of(Kind::Ask)
@@ -27,7 +27,7 @@ fn check(
         .take_while(|it| it.at.index > used && cluster.had_election(it.at.term));
     let (second, first) = (unused.next()?, unused.next()?);
     let what = format!(
-        "stood in term {term} with the voters {}, although its log had two later changes, in entries {} and {}",
+        "asked for votes in term {term} while it still used the voters {}, although its log had two later changes of members, in entries {} and {}",
         cluster.listed(voters),
         first.at.index,
         second.at.index

@@ -2,7 +2,7 @@
 //! term. Until then, an earlier leader's change may still win, and the quorums of the two need not meet (Ongaro's correction of his
 //! thesis, 2015). A sole voter has no earlier leader to fear.
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::cluster::quorum;
 use crate::evidence::{ACK, LOG, PROPOSE, START, VOTERS, VOTES};
 
@@ -13,7 +13,7 @@ pub(crate) const INVARIANT: Invariant = Invariant {
     start: || Box::new(check),
 };
 
-fn check(step: &Step<'_>) -> Option<Breach> {
+fn check(step: &NodeStep<'_>) -> Option<Breach> {
     let (cluster, entries) = (step.cluster, &step.cluster.entries);
     let mut changes = step
         .changes()

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::cluster::{Term, quorum};
 use crate::event::{Event, Kind, Name, Position, Protocol};
 use crate::evidence::{ACCEPTED, ACK, APPLY, COMMITTED, LOG, MEMBERS, PROPOSE, START, VOTERS, VOTES};
@@ -36,12 +36,12 @@ pub(crate) const INVARIANT: Invariant = Invariant {
 };
 
 fn check_index(
-    &Step {
+    &NodeStep {
         cluster,
         event,
         effect,
         ..
-    }: &Step<'_>,
+    }: &NodeStep<'_>,
 ) -> Option<Breach> {
     // Its snapshot may be older than the trace.
     if event.kind == Kind::Start {
@@ -50,7 +50,7 @@ fn check_index(
     let it = quorum::shortfall(cluster, event, effect.commit)?;
     Some(
         Breach::new(
-            format!("took entry {} for committed, but {}", effect.commit, it.why),
+            format!("treated entry {} as committed, but {}", effect.commit, it.why),
             it.lines,
         )
         .needing(it.needs),
@@ -96,9 +96,9 @@ impl Acceptors {
 
 /// Whether this node may have accepted in a ballot of Paxos without any `ack` so far.
 fn needs_no_ack(
-    &Step {
+    &NodeStep {
         cluster, node, event, ..
-    }: &Step<'_>,
+    }: &NodeStep<'_>,
     name: &Name,
     ballot: u64,
 ) -> bool {
@@ -106,8 +106,8 @@ fn needs_no_ack(
     cluster.leader(ballot) == Some(name) || *name == event.by && !has_moved_on
 }
 
-fn check_slot(acceptors: &mut Acceptors, step: &Step<'_>) -> Option<Breach> {
-    let &Step { cluster, event, .. } = step;
+fn check_slot(acceptors: &mut Acceptors, step: &NodeStep<'_>) -> Option<Breach> {
+    let &NodeStep { cluster, event, .. } = step;
     match event.kind {
         Kind::Start | Kind::Stored => acceptors.note_stored(event),
         Kind::Ack if !cluster.has(LOG) => {
@@ -151,8 +151,8 @@ fn check_slot(acceptors: &mut Acceptors, step: &Step<'_>) -> Option<Breach> {
     Some(Breach::new(what, [*line]).needing(START | MEMBERS | needs))
 }
 
-fn check_sequence(step: &Step<'_>) -> Option<Breach> {
-    let &Step {
+fn check_sequence(step: &NodeStep<'_>) -> Option<Breach> {
+    let &NodeStep {
         cluster,
         event,
         effect,
@@ -175,7 +175,7 @@ fn check_sequence(step: &Step<'_>) -> Option<Breach> {
         return None;
     }
     let what = format!(
-        "took entry {slot} for committed, but in no term had a majority of {} accepted it",
+        "treated entry {slot} as committed, but in no term had a majority of {} accepted it",
         cluster.listed(voters)
     );
     let lines = voters.each().filter_map(|it| Some(accepted(latest, it)?.1));

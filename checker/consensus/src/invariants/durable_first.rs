@@ -6,7 +6,7 @@
 //! A candidate that asks before it has stored its term may stand in that term again after a crash, perhaps with a shorter log. That is
 //! safe if it tells the old grants from the new, which a library with a connection for each request does.
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::disk::Disk;
 use crate::event::{Kind, Position};
 use crate::evidence::{ACCEPTED, ACK, GRANT, LOG, START, TERMS, VOTES};
@@ -18,8 +18,8 @@ pub(crate) const INVARIANT: Invariant = Invariant {
     start: || Box::new(check),
 };
 
-fn check(step: &Step<'_>) -> Option<Breach> {
-    let &Step {
+fn check(step: &NodeStep<'_>) -> Option<Breach> {
+    let &NodeStep {
         cluster, node, event, ..
     } = step;
     let (term, disk) = (event.term?, node.present_disk()?);

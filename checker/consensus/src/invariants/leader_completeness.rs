@@ -1,7 +1,7 @@
 //! A leader has every entry that was committed in an earlier term (Raft, section 5.4). In Paxos it may fetch them later, but
 //! proposes no other value for their slots (Paxos Made Simple, P2b). In Sequence Paxos, every log that is accepted in its ballot has them.
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::event::{Kind, Protocol};
 use crate::evidence::{ACCEPTED, APPLY, ASK, COMMITTED, ENTRY, LOG, PROPOSE, START, VOTERS};
 
@@ -15,8 +15,8 @@ pub(crate) const INVARIANT: Invariant = Invariant {
     start: || Box::new(check),
 };
 
-fn check(step: &Step<'_>) -> Option<Breach> {
-    let &Step { cluster, event, .. } = step;
+fn check(step: &NodeStep<'_>) -> Option<Breach> {
+    let &NodeStep { cluster, event, .. } = step;
     if cluster.protocol == Protocol::SequencePaxos && event.kind != Kind::Propose {
         return check_accepted_log(step);
     }
@@ -29,7 +29,7 @@ fn check(step: &Step<'_>) -> Option<Breach> {
                 .filter(|it| it.by_term < term && it.content != entry.content)?;
             Some(Breach::new(
                 format!(
-                    "proposed another entry {} in term {term} than the one that was committed",
+                    "proposed an entry for index {} in term {term} that differs from the one that was committed there",
                     entry.index
                 ),
                 [chosen.line],
@@ -54,12 +54,12 @@ fn check(step: &Step<'_>) -> Option<Breach> {
 
 /// Checks a log when it gets a new ballot. What is appended later comes after all that earlier ballots have chosen.
 fn check_accepted_log(
-    &Step {
+    &NodeStep {
         cluster,
         node,
         effect,
         ..
-    }: &Step<'_>,
+    }: &NodeStep<'_>,
 ) -> Option<Breach> {
     let (before, now) = (node.disk.as_ref()?, effect.disk.as_ref()?);
     let ballot = now.accepted.filter(|_| now.accepted > before.accepted)?;

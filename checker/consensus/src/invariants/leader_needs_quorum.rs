@@ -1,6 +1,6 @@
 //! A leader has the votes of a majority of the voters, and in joint consensus of both groups (Raft, sections 5.2 and 6).
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::cluster::quorum;
 use crate::event::{Name, Position};
 use crate::evidence::{ASK, GRANT, MEMBERS, PROPOSE, START, VOTERS};
@@ -12,8 +12,8 @@ pub(crate) const INVARIANT: Invariant = Invariant {
     start: || Box::new(check),
 };
 
-fn check(step: &Step<'_>) -> Option<Breach> {
-    let (&Step { cluster, event, .. }, (number, term)) = (step, step.won_term()?);
+fn check(step: &NodeStep<'_>) -> Option<Breach> {
+    let (&NodeStep { cluster, event, .. }, (number, term)) = (step, step.won_term()?);
     let (possible, line, needs) = match cluster.is_raft() {
         true => {
             let &(asked, line) = term.candidates.get(&event.by)?;

@@ -2,7 +2,7 @@
 //!
 //! A witness gets and stores the entries without their commands.
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::event::{Entry, Kind, Position};
 use crate::evidence::ENTRY;
 
@@ -13,14 +13,14 @@ pub(crate) const INVARIANT: Invariant = Invariant {
     start: || Box::new(check),
 };
 
-fn check(step: &Step<'_>) -> Option<Breach> {
+fn check(step: &NodeStep<'_>) -> Option<Breach> {
     step.effect
         .links(step.event)
         .find_map(|(before, entry)| check_entry(step, before, entry))
 }
 
 fn check_entry(
-    &Step { cluster, event, .. }: &Step<'_>,
+    &NodeStep { cluster, event, .. }: &NodeStep<'_>,
     before: Option<Position>,
     entry: &Entry,
 ) -> Option<Breach> {
@@ -38,7 +38,7 @@ fn check_entry(
         .filter(|it| it.0 != entry.content && !(cluster.is_raft() && entry.content.is_stripped_of(&it.0)))
     {
         return Some(Breach::new(
-            format!("{did} an {at} that differs from an earlier one"),
+            format!("{did} {at}, although an earlier entry with that index and term had other content"),
             [*line],
         ));
     }
@@ -56,7 +56,7 @@ fn check_entry(
     let line = cluster.entries.contents.get(&at).map(|it| it.1);
     Some(Breach::new(
         format!(
-            "{did} {at} after {before}, but elsewhere it follows one of term {}",
+            "{did} {at} after {before}, although in another log it follows an entry of term {}",
             known.term
         ),
         line,

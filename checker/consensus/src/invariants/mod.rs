@@ -27,7 +27,7 @@ mod vote_was_asked;
 use crate::cluster::{Cluster, Effect, Term};
 use crate::entries::Change;
 use crate::event::{Content, Event, Kind};
-use crate::evidence::Evidence;
+use crate::evidence::TraceEvidence;
 use crate::node::Node;
 
 /// If one event breaks several, the earlier one here is told first.
@@ -61,7 +61,7 @@ pub(crate) const ALL: &[Invariant] = &[
 pub(crate) struct Invariant {
     pub(crate) name: &'static str,
     /// It is said to hold only if the trace has one of these sets. With less, it may still find something.
-    needs: &'static [Evidence],
+    needs: &'static [TraceEvidence],
     in_paxos: InPaxos,
     pub(crate) start: fn() -> Check,
 }
@@ -70,18 +70,18 @@ pub(crate) struct Invariant {
 enum InPaxos {
     Same,
     /// It rests on other evidence.
-    Needs(&'static [Evidence]),
+    Needs(&'static [TraceEvidence]),
     /// That evidence differs between the two.
     NeedsEach {
-        multi: &'static [Evidence],
-        sequence: &'static [Evidence],
+        multi: &'static [TraceEvidence],
+        sequence: &'static [TraceEvidence],
     },
     /// It is no rule of these protocols.
     Void,
 }
 
 impl Invariant {
-    pub(crate) fn needs(&self, cluster: &Cluster) -> &'static [Evidence] {
+    pub(crate) fn needs(&self, cluster: &Cluster) -> &'static [TraceEvidence] {
         match self.in_paxos {
             InPaxos::Needs(needs) if !cluster.is_raft() => needs,
             InPaxos::NeedsEach { multi, .. } if cluster.has_free_slots() => multi,
@@ -95,9 +95,9 @@ impl Invariant {
     }
 }
 
-pub(crate) type Check = Box<dyn FnMut(&Step<'_>) -> Option<Breach> + Send>;
+pub(crate) type Check = Box<dyn FnMut(&NodeStep<'_>) -> Option<Breach> + Send>;
 
-pub(crate) struct Step<'a> {
+pub(crate) struct NodeStep<'a> {
     pub(crate) cluster: &'a Cluster,
     /// The event's node, as it was before.
     pub(crate) node: &'a Node,
@@ -105,7 +105,7 @@ pub(crate) struct Step<'a> {
     pub(crate) effect: &'a Effect,
 }
 
-impl Step<'_> {
+impl NodeStep<'_> {
     /// The term whose first step as a leader this is.
     fn won_term(&self) -> Option<(u64, &Term)> {
         let number = self.effect.leads?;
@@ -128,8 +128,8 @@ pub(crate) struct Breach {
     /// The earlier lines that show it.
     pub(crate) lines: Vec<u64>,
     /// The kinds of which an event could have excused it.
-    pub(crate) needs: Evidence,
-    /// If a correct design may take this step: on what condition. It then only makes a pass weak.
+    pub(crate) needs: TraceEvidence,
+    /// If a correct design may take this step: on what condition. The verdict is then unknown, unless the trace allows the step.
     pub(crate) safe_if: Option<&'static str>,
 }
 
@@ -150,7 +150,7 @@ impl Breach {
         }
     }
 
-    fn needing(self, evidence: Evidence) -> Breach {
+    fn needing(self, evidence: TraceEvidence) -> Breach {
         Breach {
             needs: self.needs | evidence,
             ..self

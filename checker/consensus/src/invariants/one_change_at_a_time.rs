@@ -1,6 +1,6 @@
 //! A leader appends a change of members only when the one before it is committed (Ongaro's thesis, section 4.1).
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::cluster::quorum;
 use crate::evidence::{ACK, LOG, PROPOSE, START, VOTERS, VOTES};
 
@@ -11,8 +11,8 @@ pub(crate) const INVARIANT: Invariant = Invariant {
     start: || Box::new(check),
 };
 
-fn check(step: &Step<'_>) -> Option<Breach> {
-    let &Step { cluster, event, .. } = step;
+fn check(step: &NodeStep<'_>) -> Option<Breach> {
+    let &NodeStep { cluster, event, .. } = step;
     let mut changes = step.changes().filter(|it| !cluster.entries.restates(it));
     changes.find_map(|change| {
         let earlier = cluster.entries.changes_to(change.at).nth(1)?;

@@ -1,6 +1,6 @@
 //! A term has at most one leader (Raft, section 5.2).
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::event::Kind;
 use crate::evidence::PROPOSE;
 
@@ -11,7 +11,7 @@ pub(crate) const INVARIANT: Invariant = Invariant {
     start: || Box::new(check),
 };
 
-fn check(&Step { cluster, event, .. }: &Step<'_>) -> Option<Breach> {
+fn check(&NodeStep { cluster, event, .. }: &NodeStep<'_>) -> Option<Breach> {
     let term = event.term_of(Kind::Propose)?;
     let (other, line) = cluster
         .terms
@@ -21,7 +21,7 @@ fn check(&Step { cluster, event, .. }: &Step<'_>) -> Option<Breach> {
         .filter(|it| it.0 != event.by)?;
     Some(Breach::new(
         format!(
-            "acted as the leader of term {term}, which {} already led",
+            "acted as the leader of term {term}, although {} was already the leader of that term",
             cluster.label(other)
         ),
         [*line],

@@ -2,7 +2,7 @@
 //!
 //! It may replace a stored vote that it has never cast, and it may store the term's leader in place of any.
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::event::Kind;
 use crate::evidence::{ASK, GRANT, VOTES};
 
@@ -14,12 +14,12 @@ pub(crate) const INVARIANT: Invariant = Invariant {
 };
 
 fn check(
-    &Step {
+    &NodeStep {
         cluster,
         node,
         event,
         effect,
-    }: &Step<'_>,
+    }: &NodeStep<'_>,
 ) -> Option<Breach> {
     let (term, second) = effect.vote.as_ref()?;
     let first = node.votes.get(term).filter(|it| it.to != *second)?;

@@ -6,7 +6,7 @@ mod sequence_paxos;
 
 use std::collections::BTreeMap;
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::disk::Disk;
 use crate::event::{Kind, Name, Position, Protocol};
 use crate::evidence::{LOG, PROPOSE, START, TERMS, VOTES};
@@ -29,7 +29,7 @@ struct Memory {
     released_acks: BTreeMap<Name, u64>,
 }
 
-fn check(memory: &mut Memory, step: &Step<'_>) -> Option<Breach> {
+fn check(memory: &mut Memory, step: &NodeStep<'_>) -> Option<Breach> {
     let (before, now) = (step.node.disk.as_ref()?, step.effect.disk.as_ref()?);
     let is_start = step.event.kind == Kind::Start;
     let lost = if is_start { "restarted without" } else { "removed" };
@@ -37,7 +37,7 @@ fn check(memory: &mut Memory, step: &Step<'_>) -> Option<Breach> {
     if is_start && now.term < term {
         return Some(Breach::new(
             format!(
-                "restarted in term {}, although it had stored or agreed to term {term}",
+                "restarted in term {}, although it had already reached term {term}",
                 now.term
             ),
             [line],
@@ -79,11 +79,11 @@ fn check(memory: &mut Memory, step: &Step<'_>) -> Option<Breach> {
 
 fn lost_entry(
     released_acks: &mut BTreeMap<Name, u64>,
-    step: &Step<'_>,
+    step: &NodeStep<'_>,
     before: &Disk,
     now: &Disk,
 ) -> Option<Breach> {
-    let &Step {
+    let &NodeStep {
         cluster, node, event, ..
     } = step;
     if now.first_missing(0, before.snapshot.index, |_| true).is_some() {

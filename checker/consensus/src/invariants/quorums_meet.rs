@@ -1,7 +1,7 @@
 //! Every quorum of the voters shares a node with every quorum of the voters before them. Otherwise both can elect a leader (Raft,
 //! section 6).
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::event::{Kind, Last};
 use crate::evidence::{ENTRY, VOTERS};
 
@@ -12,8 +12,8 @@ pub(crate) const INVARIANT: Invariant = Invariant {
     start: || Box::new(check),
 };
 
-fn check(step: &Step<'_>) -> Option<Breach> {
-    let &Step { cluster, event, .. } = step;
+fn check(step: &NodeStep<'_>) -> Option<Breach> {
+    let &NodeStep { cluster, event, .. } = step;
     let used = event
         .last
         .filter(|_| event.kind == Kind::Members)
@@ -27,7 +27,7 @@ fn check(step: &Step<'_>) -> Option<Breach> {
         let [old, new] = [before, change].map(|it| &it.voters);
         (old.are_known() && new.are_known() && old.can_decide_apart_from(new)).then(|| {
             let what = format!(
-                "changed the voters from {} to {} in entry {}, although their majorities need not meet",
+                "changed the voters from {} to {} in entry {}, although a majority of the old voters and one of the new need not share a node",
                 cluster.listed(old),
                 cluster.listed(new),
                 change.at.index

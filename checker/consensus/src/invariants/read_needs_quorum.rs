@@ -2,7 +2,9 @@
 //! the leader since the read began (Ongaro's thesis, section 6.4). The leader and the node that serves the read need no message, but
 //! count only if they vote.
 
-use super::{Breach, InPaxos, Invariant, Step};
+use std::collections::BTreeSet;
+
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::cluster::{Cluster, quorum};
 use crate::event::{Name, Voters};
 use crate::evidence::{FOLLOW, MEMBERS, PROPOSE, READ, START, UNLEASED, VOTERS};
@@ -15,12 +17,12 @@ pub(crate) const INVARIANT: Invariant = Invariant {
 };
 
 fn check(
-    &Step {
+    &NodeStep {
         cluster,
         event,
         effect,
         ..
-    }: &Step<'_>,
+    }: &NodeStep<'_>,
 ) -> Option<Breach> {
     let read = effect.read.filter(|_| event.lease != Some(true))?;
     let (since, highest) = (read.commit.min(event.index?), event.term.unwrap_or(u64::MAX));
@@ -53,11 +55,21 @@ fn check(
         }
         let voters = *possible.first()?;
         let answers = voters.each().filter_map(|it| term.answered.get(it).copied());
-        latest.get_or_insert((number, voters, Vec::from_iter(answers)));
+        let confirmers = BTreeSet::from_iter(
+            voters
+                .each()
+                .filter(|it| confirms(it))
+                .map(|it| cluster.label(it)),
+        );
+        latest.get_or_insert((number, voters, confirmers, Vec::from_iter(answers)));
     }
-    let (term, voters, answers) = latest?;
+    let (term, voters, confirmers, answers) = latest?;
+    let who = match confirmers.is_empty() {
+        true => "none".into(),
+        false => format!("only {}", Vec::from_iter(confirmers).join(", ")),
+    };
     let what = format!(
-        "answered a read without a lease, although too few of the voters {} had answered the leader of term {term} since it began",
+        "answered a read with neither a lease nor a quorum: of the voters {}, {who} had confirmed the leader of term {term} since the read arrived",
         cluster.listed(voters)
     );
     let needs = if cluster.is_raft() {

@@ -5,7 +5,7 @@
 //!
 //! A follower may apply a command before its leader does. If only the leader answers clients, a read may still come before that command.
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::event::Content;
 use crate::evidence::{APPLY, LEASED, READ, UNLEASED};
 use crate::node::Shown;
@@ -25,12 +25,12 @@ pub(crate) const WITH_LEASE: Invariant = Invariant {
 };
 
 fn check(
-    &Step {
+    &NodeStep {
         cluster,
         node,
         event,
         effect,
-    }: &Step<'_>,
+    }: &NodeStep<'_>,
 ) -> Option<Breach> {
     let read = effect.read?;
     // The line of an entry may come before the state has it.
@@ -41,7 +41,7 @@ fn check(
             .rev()
             .find(|it| matches!(it.1.content, Content::Command(_)))?;
         let what = format!(
-            "answered a read from its state at entry {index}, although entry {command} was applied before that read began"
+            "answered a read from its state at entry {index}, although entry {command} had been applied before the read arrived"
         );
         Some(Breach::new(what, [line, read.line]))
     };

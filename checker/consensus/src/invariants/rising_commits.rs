@@ -1,6 +1,6 @@
 //! The commit index of a process never falls (Raft, figure 2).
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::event::Kind;
 use crate::evidence::{COMMIT, START};
 
@@ -12,9 +12,9 @@ pub(crate) const INVARIANT: Invariant = Invariant {
 };
 
 fn check(
-    &Step {
+    &NodeStep {
         node, event, effect, ..
-    }: &Step<'_>,
+    }: &NodeStep<'_>,
 ) -> Option<Breach> {
     let ((from, line), to) = (node.commit, effect.commit);
     (event.kind == Kind::Commit && to < from)

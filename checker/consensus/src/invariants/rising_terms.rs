@@ -3,7 +3,7 @@
 //! One batch may store a new term and then send the answers of the old one, so answers are compared only with answers. And the tasks of
 //! an asynchronous library may send their grants in any order. A grant whose vote was stored in time is only a late message.
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::event::Kind;
 use crate::evidence::{ACK, GRANT, START, TERMS};
 
@@ -14,7 +14,7 @@ pub(crate) const INVARIANT: Invariant = Invariant {
     start: || Box::new(check),
 };
 
-fn check(&Step { node, event, .. }: &Step<'_>) -> Option<Breach> {
+fn check(&NodeStep { node, event, .. }: &NodeStep<'_>) -> Option<Breach> {
     if let (Kind::Stored, Some(ballot), Some(disk)) = (event.kind, event.accepted, node.present_disk())
         && let Some(higher) = disk.accepted.filter(|&it| it > ballot)
     {
@@ -35,13 +35,21 @@ fn check(&Step { node, event, .. }: &Step<'_>) -> Option<Breach> {
             node.present_disk().map(|it| (it.term, it.term_line))?,
             "stored",
         ),
-        Kind::Grant => ("granted a vote in", node.promised, "agreed to"),
-        Kind::Ack => ("acknowledged entries in", node.promised, "agreed to"),
+        Kind::Grant => (
+            "granted a vote in",
+            node.promised,
+            "voted or acknowledged entries in",
+        ),
+        Kind::Ack => (
+            "acknowledged entries in",
+            node.promised,
+            "voted or acknowledged entries in",
+        ),
         _ => return None,
     };
     (term < higher && !is_late_grant()).then(|| {
         Breach::new(
-            format!("{did} term {term}, after it had {had} term {higher}"),
+            format!("{did} term {term}, after it had already {had} term {higher}"),
             [line],
         )
     })

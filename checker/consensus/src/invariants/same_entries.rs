@@ -1,6 +1,6 @@
 //! All nodes commit and apply the same entry at an index, also by way of snapshots (state machine safety; Raft, section 5.4.3).
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::evidence::{APPLY, COMMITTED, ENTRY, POSITION};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
@@ -11,12 +11,12 @@ pub(crate) const INVARIANT: Invariant = Invariant {
 };
 
 fn check(
-    &Step {
+    &NodeStep {
         cluster,
         event,
         effect,
         ..
-    }: &Step<'_>,
+    }: &NodeStep<'_>,
 ) -> Option<Breach> {
     if let Some(entry) = &event.entry {
         let applied = cluster
@@ -44,7 +44,7 @@ fn check(
         {
             return Some(Breach::new(
                 format!(
-                    "applied another entry {} than the one that was {how} before",
+                    "applied an entry at index {} that differs from the one that was {how} there before",
                     entry.index
                 ),
                 [line],
@@ -57,7 +57,7 @@ fn check(
     (own != known).then(|| {
         Breach::new(
             format!(
-                "took {own} for committed, although the committed one is of term {}",
+                "treated {own} as committed, although the committed entry at that index is of term {}",
                 known.term
             ),
             [line],

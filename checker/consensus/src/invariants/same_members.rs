@@ -2,7 +2,7 @@
 //!
 //! A new cluster may be given one entry for each member. A node then uses them all at once, but one by one when it replays its log.
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::event::Kind;
 use crate::evidence::{MEMBERS, SNAPSHOT, VOTERS};
 
@@ -13,7 +13,7 @@ pub(crate) const INVARIANT: Invariant = Invariant {
     start: || Box::new(check),
 };
 
-fn check(&Step { cluster, event, .. }: &Step<'_>) -> Option<Breach> {
+fn check(&NodeStep { cluster, event, .. }: &NodeStep<'_>) -> Option<Breach> {
     let own = event.voters.as_ref().filter(|it| it.are_known())?;
     // A node that joins may begin with any list.
     let at = event
@@ -47,7 +47,7 @@ fn check(&Step { cluster, event, .. }: &Step<'_>) -> Option<Breach> {
         let [own, known] = [own, known].map(|it| cluster.listed(it));
         Breach::new(
             format!(
-                "{did} the voters {own} at entry {}, where they were {known} before",
+                "{did} the voters {own} at entry {}, although the voters at that entry were {known}",
                 at.index
             ),
             [line],

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::event::{Content, Kind, Name};
 use crate::evidence::{APPLY, CAPTURE, SNAPSHOT, STATE};
 use crate::node::Shown;
@@ -27,9 +27,9 @@ struct Memory {
 
 fn check(
     Memory { states, captures }: &mut Memory,
-    &Step {
+    &NodeStep {
         cluster, node, event, ..
-    }: &Step<'_>,
+    }: &NodeStep<'_>,
 ) -> Option<Breach> {
     let captured = match event.kind {
         Kind::Capture => event.index,
@@ -49,7 +49,7 @@ fn check(
         let (first, line) = states.entry(index).or_insert_with(|| (state.clone(), event.line));
         return (first != state).then(|| {
             Breach::new(
-                format!("had another state at entry {index} than was reported before"),
+                format!("had a state at entry {index} that differs from the state that was reported for that entry before"),
                 [*line],
             )
         });

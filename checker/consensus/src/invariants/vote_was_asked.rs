@@ -1,7 +1,7 @@
 //! A stored vote is for the node itself, for the term's leader, or for a node that has stood in that term. After a crash, a node would
 //! grant any other without comparing logs, since it takes the request for a repeat (Raft, figure 2).
 
-use super::{Breach, InPaxos, Invariant, Step};
+use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::event::Kind;
 use crate::evidence::{ASK, PROPOSE, START, VOTES};
 use crate::window::{self, TERMS};
@@ -14,9 +14,9 @@ pub(crate) const INVARIANT: Invariant = Invariant {
 };
 
 fn check(
-    &Step {
+    &NodeStep {
         cluster, node, event, ..
-    }: &Step<'_>,
+    }: &NodeStep<'_>,
 ) -> Option<Breach> {
     let did = match event.kind {
         Kind::Start => "restarted with",
@@ -33,7 +33,7 @@ fn check(
         || window::has_forgotten(&cluster.terms, TERMS, term);
     (*term > 0 && !may_have_stood).then(|| {
         let what = format!(
-            "{did} a vote for {} in term {term}, who had not asked for one",
+            "{did} a vote for {0} in term {term}, although {0} had not asked for votes in that term",
             cluster.label(to)
         );
         Breach::new(what, [before.term_line]).needing(ASK | PROPOSE)

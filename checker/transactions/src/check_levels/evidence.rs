@@ -1,6 +1,6 @@
 //! Finds an example anomaly for each level that is broken.
 
-use super::{Evidence, LevelChecker};
+use super::{LevelBreach, LevelChecker};
 use crate::budget::Budget;
 use crate::cycle::{self, Link};
 use crate::display::name_and_client;
@@ -97,10 +97,10 @@ impl LevelChecker<'_, '_> {
     fn show(&mut self, level: Level) {
         let at = self.evidence.iter().position(|(other, _)| *other == level);
         match at.map(|at| self.evidence.swap_remove(at).1) {
-            Some(Evidence::Visibility(Violation::Miss(miss))) => self.add_miss(level, miss),
-            Some(Evidence::Visibility(Violation::Cycle(links))) => self.add_cycle(level, links, true),
-            Some(Evidence::Skew(links)) => self.add_cycle(level, links, false),
-            Some(Evidence::NoOrder(refutation)) => {
+            Some(LevelBreach::Visibility(Violation::Miss(miss))) => self.add_miss(level, miss),
+            Some(LevelBreach::Visibility(Violation::Cycle(links))) => self.add_cycle(level, links, true),
+            Some(LevelBreach::Skew(links)) => self.add_cycle(level, links, false),
+            Some(LevelBreach::NoOrder(refutation)) => {
                 // The other cycles of the proof may break fewer levels than the one that is shown. All break repeatable read.
                 let is_refuted = |&weakest: &Level| {
                     weakest == Level::RepeatableRead

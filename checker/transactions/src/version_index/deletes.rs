@@ -23,7 +23,7 @@ impl Deleted {
         self.likeliest_sources(reader, 0)
     }
 
-    /// The same, but the deletes of the transactions before `begun` come first, the latest of them in front.
+    /// All that a transaction may have read null from. The deletes of the transactions before `begun` come first, the latest in front.
     pub(crate) fn likeliest_sources(&self, reader: Txn, begun: Txn) -> impl Iterator<Item = u32> {
         let (earlier, later) = self.by.split_at(self.by.partition_point(|it| it.0 < begun));
         let of_other = move |&(txn, source): &(Txn, u32)| (txn != reader).then_some(source);

@@ -50,7 +50,7 @@ impl Questions {
 /// What the edges of one pair did to the chains.
 #[derive(Default)]
 pub(super) struct Changes {
-    /// Those whose edges to their next one may now lead backwards.
+    /// The chains whose edges to their next one may now lead backwards.
     pub(super) touched: Vec<u32>,
     pub(super) swaps: Vec<[u32; 2]>,
 }

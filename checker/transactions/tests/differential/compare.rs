@@ -38,7 +38,7 @@ pub(crate) fn compare(seed: u64, objects: Objects, tally: &mut Tally) -> Result<
     compare_on(random(&mut rng, objects, &[]), seed, objects, tally)
 }
 
-/// The same for any small history. The seed chooses the level that is asked for.
+/// Compares the checker with the oracle on any small history. The seed chooses the level that is asked for.
 pub(crate) fn compare_on(
     history: History,
     seed: u64,

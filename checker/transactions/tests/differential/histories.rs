@@ -8,7 +8,7 @@ const KEYS: [&str; 3] = ["x", "y", "z"];
 
 /// One micro-operation.
 #[derive(Clone, Debug)]
-enum Step {
+enum KeyAccess {
     Read(usize, Vec<i64>),
     Write(usize, i64),
 }
@@ -32,16 +32,16 @@ pub(crate) fn random(rng: &mut impl Rng, objects: Objects, before: &[i64]) -> Hi
     let keys = rng.random_range(1..=3);
     let steps = rng.random_range(1..=4);
     let mut next = 0;
-    let mut transactions: Vec<Vec<Step>> = (0..count)
+    let mut transactions: Vec<Vec<KeyAccess>> = (0..count)
         .map(|_| {
             let length = rng.random_range(1..=steps);
             let step = |_| {
                 let key = rng.random_range(0..keys);
                 if rng.random_ratio(1, 2) {
-                    return Step::Read(key, Vec::new());
+                    return KeyAccess::Read(key, Vec::new());
                 }
                 next += 1;
-                Step::Write(key, next)
+                KeyAccess::Write(key, next)
             };
             (0..length).map(step).collect()
         })
@@ -62,7 +62,7 @@ fn write(objects: Objects, content: &mut Vec<i64>, value: i64) {
 }
 
 /// Runs the transactions one after the other; each may look at older states.
-fn simulate(rng: &mut impl Rng, objects: Objects, transactions: &mut [Vec<Step>]) {
+fn simulate(rng: &mut impl Rng, objects: Objects, transactions: &mut [Vec<KeyAccess>]) {
     let usual = [
         Reading::Last,
         Reading::Snapshot,
@@ -82,11 +82,11 @@ fn simulate(rng: &mut impl Rng, objects: Objects, transactions: &mut [Vec<Step>]
         let mut own: Vec<(usize, i64)> = Vec::new();
         for step in &mut transactions[at] {
             match step {
-                Step::Write(key, value) => {
+                KeyAccess::Write(key, value) => {
                     own.push((*key, *value));
                     write(objects, &mut last[*key], *value);
                 }
-                Step::Read(key, content) => {
+                KeyAccess::Read(key, content) => {
                     let state = match reading {
                         Reading::Last => at,
                         Reading::Snapshot => snapshot,
@@ -106,12 +106,12 @@ fn simulate(rng: &mut impl Rng, objects: Objects, transactions: &mut [Vec<Step>]
 }
 
 /// Changes a read or two.
-fn disturb(rng: &mut impl Rng, objects: Objects, transactions: &mut [Vec<Step>]) {
+fn disturb(rng: &mut impl Rng, objects: Objects, transactions: &mut [Vec<KeyAccess>]) {
     let written: Vec<(usize, i64)> = written(transactions);
     for _ in 0..rng.random_range(1..=2) {
         let transaction = rng.random_range(0..transactions.len());
         let place = rng.random_range(0..transactions[transaction].len());
-        let Step::Read(key, content) = &mut transactions[transaction][place] else {
+        let KeyAccess::Read(key, content) = &mut transactions[transaction][place] else {
             continue;
         };
         let others: Vec<i64> = written
@@ -136,25 +136,25 @@ fn disturb(rng: &mut impl Rng, objects: Objects, transactions: &mut [Vec<Step>])
     }
 }
 
-fn written(transactions: &[Vec<Step>]) -> Vec<(usize, i64)> {
+fn written(transactions: &[Vec<KeyAccess>]) -> Vec<(usize, i64)> {
     let steps = transactions.iter().flatten();
     steps
         .filter_map(|step| match step {
-            Step::Write(key, value) => Some((*key, *value)),
-            Step::Read(..) => None,
+            KeyAccess::Write(key, value) => Some((*key, *value)),
+            KeyAccess::Read(..) => None,
         })
         .collect()
 }
 
 /// Reads find anything that is written to their key: of lists the beginning of some order.
-fn fill_at_random(rng: &mut impl Rng, objects: Objects, transactions: &mut [Vec<Step>]) {
+fn fill_at_random(rng: &mut impl Rng, objects: Objects, transactions: &mut [Vec<KeyAccess>]) {
     let mut orders: Vec<Vec<i64>> = vec![Vec::new(); KEYS.len()];
     for (key, value) in written(transactions) {
         let place = rng.random_range(0..=orders[key].len());
         orders[key].insert(place, value);
     }
     for step in transactions.iter_mut().flatten() {
-        if let Step::Read(key, content) = step {
+        if let KeyAccess::Read(key, content) = step {
             let order = &orders[*key];
             let length = rng.random_range(0..=order.len());
             *content = match objects {
@@ -166,7 +166,12 @@ fn fill_at_random(rng: &mut impl Rng, objects: Objects, transactions: &mut [Vec<
 }
 
 /// Lets clients do the transactions, some at the same time.
-fn timed(rng: &mut impl Rng, objects: Objects, mut transactions: Vec<Vec<Step>>, before: &[i64]) -> History {
+fn timed(
+    rng: &mut impl Rng,
+    objects: Objects,
+    mut transactions: Vec<Vec<KeyAccess>>,
+    before: &[i64],
+) -> History {
     if rng.random_ratio(1, 2) {
         let last = transactions.len() - 1;
         transactions.swap(0, last);
@@ -180,11 +185,11 @@ fn timed(rng: &mut impl Rng, objects: Objects, mut transactions: Vec<Vec<Step>>,
         busy[client] = end + 1;
         let value = |known: bool| {
             let steps = steps.iter().map(|step| match step {
-                Step::Write(key, value) => {
+                KeyAccess::Write(key, value) => {
                     let f = if objects == Objects::Lists { "append" } else { "w" };
                     Value::List(vec![f.into(), KEYS[*key].into(), (*value).into()])
                 }
-                Step::Read(key, content) => {
+                KeyAccess::Read(key, content) => {
                     let mut content = before.iter().chain(content).map(|&value| value.into());
                     let content = match objects {
                         _ if !known => Value::Null,

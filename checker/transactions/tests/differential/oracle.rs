@@ -17,14 +17,14 @@ type Content = Vec<i64>;
 const DELETE: i64 = i64::MIN;
 
 #[derive(Clone, Debug)]
-enum Step {
+enum KeyAccess {
     Read(usize, Content),
     Write(usize, i64),
 }
 
 #[derive(Clone, Debug)]
 struct Transaction {
-    steps: Vec<Step>,
+    steps: Vec<KeyAccess>,
     /// Its outcome is unknown: it may have happened, and what it read is not known.
     is_optional: bool,
     begun: u32,
@@ -69,13 +69,13 @@ impl Oracle {
                 });
                 match (&parts[0], &parts[2]) {
                     (Value::Str(f), _) if f == "r" && !is_ok => None,
-                    (Value::Str(f), Value::Null) if f == "r" => Some(Step::Read(key, Vec::new())),
+                    (Value::Str(f), Value::Null) if f == "r" => Some(KeyAccess::Read(key, Vec::new())),
                     (Value::Str(f), Value::List(list)) if f == "r" => {
-                        Some(Step::Read(key, list.iter().map(integer).collect()))
+                        Some(KeyAccess::Read(key, list.iter().map(integer).collect()))
                     }
-                    (Value::Str(f), value) if f == "r" => Some(Step::Read(key, vec![integer(value)])),
-                    (_, Value::Null) => Some(Step::Write(key, DELETE)),
-                    (_, value) => Some(Step::Write(key, integer(value))),
+                    (Value::Str(f), value) if f == "r" => Some(KeyAccess::Read(key, vec![integer(value)])),
+                    (_, Value::Null) => Some(KeyAccess::Write(key, DELETE)),
+                    (_, value) => Some(KeyAccess::Write(key, integer(value))),
                 }
             });
             let transaction = Transaction {
@@ -112,7 +112,7 @@ impl Oracle {
         let steps = self.transactions.iter().flat_map(|it| &it.steps);
         let reads: Vec<Content> = steps
             .filter_map(|step| match step {
-                Step::Read(other, content) if *other == key => Some(content.clone()),
+                KeyAccess::Read(other, content) if *other == key => Some(content.clone()),
                 _ => None,
             })
             .collect();
@@ -167,7 +167,7 @@ impl Oracle {
         let mut later = Vec::new();
         for (id, transaction) in self.transactions.iter().enumerate() {
             later.extend(transaction.steps.iter().filter_map(|step| match step {
-                Step::Write(other, value) if *other == key && !order.contains(value) => Some(id),
+                KeyAccess::Write(other, value) if *other == key && !order.contains(value) => Some(id),
                 _ => None,
             }));
         }
@@ -244,7 +244,7 @@ fn writer(transactions: &[Transaction], key: usize, value: i64) -> Option<usize>
     transactions.iter().position(|it| {
         it.steps
             .iter()
-            .any(|step| matches!(step, Step::Write(k, v) if (*k, *v) == (key, value)))
+            .any(|step| matches!(step, KeyAccess::Write(k, v) if (*k, *v) == (key, value)))
     })
 }
 
@@ -261,7 +261,7 @@ enum Causes {
     Reads,
     /// Its client's earlier transactions.
     Sessions,
-    /// Those who wrote before it what it writes.
+    /// The transactions that wrote before it what it writes.
     Writes,
 }
 
@@ -297,11 +297,11 @@ impl<'a> Execution<'a> {
             let mut seen = Vec::new();
             for step in &oracle.transactions[id].steps {
                 match step {
-                    Step::Write(key, value) => {
+                    KeyAccess::Write(key, value) => {
                         own[*key].push(*value);
                         after[*key] = with(oracle.objects, &after[*key], &[*value]);
                     }
-                    Step::Read(key, content) => {
+                    KeyAccess::Read(key, content) => {
                         let own = own[*key].clone();
                         let has_own =
                             |seen: &usize| with(oracle.objects, &before[*key], &own[..*seen]) == *content;
@@ -342,7 +342,7 @@ impl<'a> Execution<'a> {
         let steps = self.transaction(at).steps.iter();
         steps
             .clone()
-            .any(|step| matches!(step, Step::Write(k, _) if *k == key))
+            .any(|step| matches!(step, KeyAccess::Write(k, _) if *k == key))
     }
 
     /// Whether a test passes with some choice of the state that each read of null is from.

@@ -35,7 +35,7 @@ pub(crate) struct Shape {
 }
 
 #[derive(Clone, Copy)]
-enum Step {
+enum KeyAccess {
     /// Of a key, from the state before this commit.
     Read(usize, u64),
     Write(usize),
@@ -72,7 +72,7 @@ pub(crate) fn history(seed: u64, shape: Shape) -> History {
 }
 
 impl Store {
-    fn ordinary(&mut self) -> Vec<Step> {
+    fn ordinary(&mut self) -> Vec<KeyAccess> {
         let length = self.rng.random_range(1..=5);
         let mut ranks: Vec<usize> = (0..length)
             .map(|_| KEYS.powf(self.rng.random()) as usize - 1)
@@ -85,8 +85,8 @@ impl Store {
                 (*name, *versions) = (*name + KEYS as i64, Vec::new());
             }
             match self.rng.random() {
-                true => Step::Write(rank),
-                false => Step::Read(rank, self.commits),
+                true => KeyAccess::Write(rank),
+                false => KeyAccess::Read(rank, self.commits),
             }
         };
         ranks.into_iter().map(step).collect()
@@ -94,7 +94,7 @@ impl Store {
 
     /// The clients from `first` on are new.
     fn plant(&mut self, first: u64) {
-        use Step::{Read, Write};
+        use KeyAccess::{Read, Write};
         self.commit(first, &[Write(0), Write(1)], 1, false);
         let (old, new) = (self.commits, u64::MAX);
         let txns = match self.shape.planted {
@@ -129,11 +129,11 @@ impl Store {
     }
 
     /// The call begins and ends up to `spread` from its commit. Commits are 10 apart.
-    fn commit(&mut self, client: u64, steps: &[Step], spread: u64, times_out: bool) {
+    fn commit(&mut self, client: u64, steps: &[KeyAccess], spread: u64, times_out: bool) {
         let is_list = self.shape.objects == Objects::Lists;
         let number = |commit: &u64| Value::Int(*commit as i64);
         let steps = steps.iter().map(|&step| match step {
-            Step::Write(rank) => {
+            KeyAccess::Write(rank) => {
                 let (name, versions) = &mut self.keys[rank];
                 versions.push(self.commits);
                 Value::from([
@@ -142,7 +142,7 @@ impl Store {
                     number(&self.commits),
                 ])
             }
-            Step::Read(rank, before) => {
+            KeyAccess::Read(rank, before) => {
                 let (name, versions) = &self.keys[rank];
                 let seen = &versions[..versions.partition_point(|&commit| commit < before)];
                 let value = match is_list {

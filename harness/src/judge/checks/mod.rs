@@ -56,9 +56,7 @@ const CHECKS: &[(CheckKind, Check)] = &[
         run.evidence.load.sql_control.clone().map(CheckOutcome::Undecided)
     }),
     (CheckKind::Values, large_values),
-    (CheckKind::Invariants, |run| {
-        run.evidence.watched.invariants.clone()
-    }),
+    (CheckKind::Invariants, builtin_invariants),
     (CheckKind::Consensus, |run| run.measured.cluster.consensus.clone()),
     (CheckKind::Assertions, failed_assertions::check),
     // Before the exits, since a sanitizer says why it has ended a node.
@@ -304,6 +302,16 @@ fn facts(run: &Case<'_>, summary: &Summary) -> Vec<(String, String)> {
 
 fn breach(run: &Case<'_>) -> Option<CheckOutcome> {
     remarks::breach(&run.evidence.nodes.remarks).map(CheckOutcome::Undecided)
+}
+
+/// The trace has other invariants than a built-in server, so a pass here must not seem to deny a violation there.
+fn builtin_invariants(run: &Case<'_>) -> Option<CheckOutcome> {
+    const APART: &str = "That is only about the built-in server's own invariants; the check `consensus` has found a broken one";
+    let is_broken = matches!(run.measured.cluster.consensus, Some(CheckOutcome::Invalid(_)));
+    Some(match run.evidence.watched.invariants.clone()? {
+        CheckOutcome::Held(held) if is_broken => held.with_note(Some(APART.into())).into(),
+        other => other,
+    })
 }
 
 fn large_values(&Case { evidence, .. }: &Case<'_>) -> Option<CheckOutcome> {

@@ -1,7 +1,7 @@
 //! Checks that the cluster serves again once all faults are healed.
 
 use partita_checker::{Analysis, Verdict};
-use partita_history::{FaultPhase, Outcome};
+use partita_history::{FaultPhase, Operation, Outcome, object};
 use partita_stored_run::CheckOutcome::{self, Invalid, Undecided};
 use partita_stored_run::evidence::Evidence;
 use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
@@ -108,26 +108,34 @@ fn recovered(
         nodes if nodes.len() == evidence.run.nodes.len() => "every node".into(),
         nodes => nodes.join(", "),
     };
-    let mut text = format!("after all faults were healed, the clients of {nodes} were served");
+    let healed = history
+        .faults
+        .iter()
+        .filter(|event| event.value.phase == FaultPhase::Healed);
+    let healed = healed.map(|event| event.time).max();
+    let since = recovery.since.or(healed);
+    let served = history.operations().filter(|operation| {
+        operation.outcome == Outcome::Ok && operation.completed.map(|end| end.time) >= since
+    });
+    let is_read = |it: Operation<'_>| object::signature(it.f).is_read_only;
+    let (count, reads) = served.fold((0, 0), |(all, reads), it| {
+        (all + 1, reads + u64::from(is_read(it)))
+    });
+    let when = healed.map_or("", |_| "after all faults were healed, ");
+    let mut text = format!("{when}the clients of {nodes} were served");
+    if count > 0 && count == reads && !history.operations().all(is_read) {
+        text += " (but only their reads)";
+    }
     if expected.has_leader {
         text += ", all nodes agreed on one leader";
     }
     if recovery.has_read_all {
         text += ", and every key could be read";
     }
-    let healed = history
-        .faults
-        .iter()
-        .filter(|event| event.value.phase == FaultPhase::Healed);
-    let healed = recovery.since.or(healed.map(|event| event.time).max());
-    let served = history.operations().filter(|operation| {
-        operation.outcome == Outcome::Ok && operation.completed.map(|end| end.time) >= healed
-    });
     let unfollowed = (recovery.without_position.iter())
         .map(|node| format!("{node} never gave a position above 0, so it may not have caught up"));
     let unread = (!recovery.has_read_all).then(|| "not every final read was answered".to_owned());
-    Held::new(text, "in", served.count() as u64, "successful operation")
-        .skipping(unread.into_iter().chain(unfollowed))
+    Held::new(text, "in", count, "successful operation").skipping(unread.into_iter().chain(unfollowed))
 }
 
 /// Why a failure says nothing about the system, if the clients are as likely to be at fault. That is so if the same

@@ -36,7 +36,7 @@ pub(crate) struct ClusterChecks {
     pub(crate) members: Option<CheckOutcome>,
     pub(crate) replicas: Option<CheckOutcome>,
     pub(crate) restored_state: Option<CheckOutcome>,
-    /// Those of the other checks that have failed.
+    /// The time and place of the first violation of each check that has failed, unless it records those itself.
     pub(crate) sites: Vec<(CheckKind, Site)>,
     pub(crate) traced: Option<Traced>,
     pub(crate) groups: ReachedGroups,

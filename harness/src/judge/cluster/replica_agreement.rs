@@ -46,16 +46,7 @@ pub(crate) fn compare(names: &[String], sums: &[Result<Checksum, String>], kind:
         sums.entry(sum).or_default().push(node);
     }
     if let Some((position, sums)) = positions.iter().find(|(_, sums)| sums.len() > 1) {
-        let group = |(sum, nodes): (&&str, &Vec<&str>)| {
-            format!(
-                "{} with the checksum {:.SUM_MAX$}",
-                nodes.join(", "),
-                printable(sum).to_string()
-            )
-        };
-        let mut groups: Vec<String> = sums.iter().map(group).collect();
-        groups.sort();
-        let groups = groups.join(" against ");
+        let groups = by_sum(sums);
         return CheckOutcome::Invalid(format!(
             "nodes at the same position {position} have different states: {groups}"
         ));
@@ -77,6 +68,20 @@ pub(crate) fn compare(names: &[String], sums: &[Result<Checksum, String>], kind:
         "the nodes could not be compared, because they gave no checksums of the same position ({})",
         Vec::from_iter(at).join(", ")
     ))
+}
+
+/// `n1, n3 with the checksum a against n2 with the checksum b`
+pub(super) fn by_sum(sums: &BTreeMap<&str, Vec<&str>>) -> String {
+    let group = |(sum, nodes): (&&str, &Vec<&str>)| {
+        format!(
+            "{} with the checksum {:.SUM_MAX$}",
+            nodes.join(", "),
+            printable(sum).to_string()
+        )
+    };
+    let mut groups: Vec<String> = sums.iter().map(group).collect();
+    groups.sort();
+    groups.join(" against ")
 }
 
 /// The [contents](partita_targets::Contents) of all nodes at one time.

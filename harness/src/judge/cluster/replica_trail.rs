@@ -179,6 +179,11 @@ impl ReplicaTrail {
         })
     }
 
+    /// Where and when checksums first differed.
+    pub(crate) fn first_compared(&self) -> Option<Compared> {
+        self.first.as_ref().map(|it| it.1)
+    }
+
     /// The first two nodes that ever differed, in words and as data.
     pub(crate) fn first_difference(&self) -> Option<(String, Divergence)> {
         let (nodes, different) = self.first.as_ref()?;
@@ -204,7 +209,7 @@ impl ReplicaTrail {
             ));
         }
         let what = format!(
-            "nodes at the same position {} had different states: {one} and {other}",
+            "{one} and {other} had different states at the same position {}",
             different.position
         );
         Some((

@@ -1,9 +1,12 @@
 //! Joins all that the record shows of whether the replicas agree: during the load, and in the end.
 
+use std::collections::BTreeMap;
+
 use partita_history::{History, counted};
 use partita_stored_run::CheckOutcome::{self, Held, Invalid, Undecided, Unknown};
 use partita_stored_run::Site;
 use partita_stored_run::node_record::{Entry, Event, NodeRecord};
+use partita_targets::Checksum;
 
 use super::replica_agreement::{self, ChecksumChanges, Look};
 use super::replica_story;
@@ -28,8 +31,17 @@ pub(super) fn check(record: &NodeRecord, history: &History) -> (Option<CheckOutc
             _ => {}
         }
     }
-    let by_atomic_sums = || trail.first_difference().filter(|_| header.has_atomic_checksums);
-    let (in_load, first) = applied.first_difference().or_else(by_atomic_sums).unzip();
+    let by_blocks = first_difference(record, &applied, |it| match it {
+        Event::Applied(sum) => Some(sum),
+        _ => None,
+    });
+    let by_states = first_difference(record, &trail, |it| match it {
+        Event::Checksum(sum) => Some(sum),
+        _ => None,
+    });
+    let (in_load, first) = by_blocks
+        .or(by_states.filter(|_| header.has_atomic_checksums))
+        .unzip();
     let last = record.of_each(|it| match it {
         Event::LastChecksum(sum) => Some(sum.clone()),
         _ => None,
@@ -84,6 +96,35 @@ pub(super) fn check(record: &NodeRecord, history: &History) -> (Option<CheckOutc
         Some(Invalid(story)),
         Some(Site::new(Some(since), divergence.nodes())),
     )
+}
+
+/// The first difference in this trail, with the checksum that each node gave for that position. Those show which node is the odd one.
+fn first_difference(
+    record: &NodeRecord,
+    trail: &ReplicaTrail,
+    sum_in: fn(&Event) -> Option<&Checksum>,
+) -> Option<(String, Divergence)> {
+    let ((what, divergence), compared) = (trail.first_difference()?, trail.first_compared()?);
+    let mut by_node = BTreeMap::new();
+    for Entry { time, node, event } in &record.entries {
+        if let Some(it) = sum_in(event).filter(|it| it.position == compared.position)
+            && (*time <= compared.known() || !by_node.contains_key(node))
+        {
+            by_node.insert(node, &*it.sum);
+        }
+    }
+    let mut sums = BTreeMap::<_, Vec<_>>::new();
+    for (node, sum) in by_node {
+        sums.entry(sum).or_default().push(&**node);
+    }
+    Some(match sums.len() {
+        // A node has differed only from itself.
+        0 | 1 => (what, divergence),
+        _ => (
+            format!("{what}: {}", replica_agreement::by_sum(&sums)),
+            divergence,
+        ),
+    })
 }
 
 /// A position and the contents are not always read in one step: PostgreSQL's primary shows a commit a moment after its log has it.
@@ -155,6 +196,19 @@ mod tests {
         ];
         assert_eq!(verdict(false, rounds.clone()), Verdict::Valid);
         assert_eq!(verdict(true, rounds), Verdict::Invalid);
+    }
+
+    #[test]
+    fn the_checksums_of_all_nodes_show_the_odd_one() {
+        let header = Header {
+            has_atomic_checksums: true,
+            ..Header::default()
+        };
+        let sums = ["a", "b", "a"].map(|it| Event::Checksum(checksum(5, it)));
+        let record = NodeRecord::of_events(header, (1..).zip(sums));
+        let told = check(&record, &History::default()).0.unwrap().told();
+        let sums = "position 5: n1, n3 with the checksum a against n2 with the checksum b.";
+        assert!(told.contains(sums), "{told}");
     }
 
     #[test]

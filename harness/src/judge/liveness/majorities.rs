@@ -24,7 +24,7 @@ pub(super) struct Quorums {
 }
 
 impl Quorums {
-    /// Those of a cluster with one group.
+    /// The quorums of a cluster with one group.
     pub(super) fn of_all(conditions: &Conditions) -> Quorums {
         let nodes = Nodes::from_iter(0..conditions.nodes.len());
         Quorums {
@@ -33,7 +33,7 @@ impl Quorums {
         }
     }
 
-    /// Those of one part of the record. If its replicas have moved, each of its lists counts throughout.
+    /// The quorums of one part of the record. If its replicas have moved, each of its lists counts throughout.
     pub(super) fn of_group(conditions: &Conditions, part: &NodeRecord) -> Quorums {
         if part.header.group.is_empty() {
             return Quorums::of_all(conditions);
@@ -53,7 +53,7 @@ impl Quorums {
         }
     }
 
-    /// Those by which every one of these groups can serve. Nothing says which of them has a key.
+    /// The quorums by which every one of these groups can serve. Nothing says which of them has a key.
     pub(super) fn of_each(conditions: &Conditions, groups: Vec<Quorums>) -> Quorums {
         Quorums {
             members: groups.into_iter().flat_map(|it| it.members).collect(),

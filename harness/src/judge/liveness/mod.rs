@@ -40,7 +40,7 @@ pub(crate) struct Liveness {
     outage_of_workload: Option<Outage>,
     /// The worst of each subject that has one beyond the limit, the longest first.
     key_outages: Vec<(Subject, Outage)>,
-    /// The same for those that are not proved.
+    /// The worst outage of each subject that is beyond the limit, but is not proved.
     unproved_key_outages: Vec<(Subject, Outage)>,
     /// The node that has led, if no other has.
     only_leader: Option<usize>,
@@ -54,7 +54,7 @@ pub(crate) struct Liveness {
     has_probes: bool,
 }
 
-/// Those of the items, which are in the order of their times, that lie in a time.
+/// The items that lie in a time. They must be in the order of their times.
 fn within<'a, T>(items: &'a [T], time: &Range<u64>, at: impl Fn(&T) -> u64) -> &'a [T] {
     let later = &items[items.partition_point(|it| at(it) < time.start)..];
     &later[..later.partition_point(|it| at(it) < time.end)]

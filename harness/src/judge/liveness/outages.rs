@@ -3,7 +3,7 @@
 //! Any answered write ends an outage, except for a refused compare-and-set, which stores nothing and so counts as a read. That the nodes were
 //! asked in vain is shown by probes, and by the history only if there are none.
 //!
-//! The same is done for the reads of each key, and for its writes.
+//! Outages are also found for the reads of each key, and for its writes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -96,7 +96,7 @@ impl<'a> Requests<'a> {
         Requests::new(conditions, all.map(|it| it.1).collect(), probes, has_probes)
     }
 
-    /// Those of each subject that was ever asked in vain. A client may not understand what it is told of a key that does not exist, so a
+    /// The requests of each subject that was ever asked in vain. A client may not understand what it is told of a key that does not exist, so a
     /// key counts from its first answer, and a kind of request only if some key has had an answer to it.
     pub(super) fn by_key(
         conditions: &'a Conditions,

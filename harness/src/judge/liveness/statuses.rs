@@ -53,7 +53,7 @@ pub(super) fn leads(status: &Status<'_>) -> bool {
 pub(super) struct Statuses<'a> {
     conditions: &'a Conditions,
     by_node: Vec<Vec<Status<'a>>>,
-    /// The same, and the times at which it answered neither polls nor probes.
+    /// The statuses of each node, and the times at which it answered neither polls nor probes.
     polls: Vec<Vec<Status<'a>>>,
     has_leaders: bool,
     group: &'a str,

@@ -105,7 +105,7 @@ pub(crate) fn findings(all: &[Violation]) -> Vec<(&Violation, Vec<&Violation>)> 
     findings.into_values().collect()
 }
 
-/// The same as [`in_order`] for `verdict.json`.
+/// The violations [`in_order`], in their form for `verdict.json`.
 pub(super) fn listed(evidence: &Evidence, summary: &Summary) -> Vec<Listed> {
     let listed = |it: Violation| Listed {
         check: it.checker,

@@ -11,7 +11,7 @@ use super::*;
 
 const MS: u64 = 1_000_000;
 
-fn evidence(run: &Run, anomaly: &Anomaly) -> Evidence {
+fn evidence(run: &Run, anomaly: &Anomaly) -> NodeContext {
     super::evidence(run, &Timeline::of_run(run), anomaly)
 }
 
@@ -197,7 +197,11 @@ fn what_was_healed_before_is_not_blamed() {
     );
     run.metrics.clear();
     run.history.faults.clear();
-    assert_eq!(evidence(&run, &anomaly), Evidence::default(), "nothing is known");
+    assert_eq!(
+        evidence(&run, &anomaly),
+        NodeContext::default(),
+        "nothing is known"
+    );
 }
 
 #[test]
@@ -271,7 +275,7 @@ fn a_clock_is_wrong_until_it_is_healed() {
     let mut healed = run.history.faults[0].clone();
     (healed.time, healed.value.phase, healed.value.effect) = (2_000 * MS, FaultPhase::Healed, None);
     run.history.faults.push(healed);
-    assert_eq!(evidence(&run, &anomaly), Evidence::default());
+    assert_eq!(evidence(&run, &anomaly), NodeContext::default());
 }
 
 /// What is told of a node of five, at 20 s, of faults given as name, shape, outcome, links and when each began; as older
@@ -345,7 +349,7 @@ fn of_two_cuts_the_one_that_took_the_majority_away_says_since_when() {
 fn no_partition_is_blamed_for_an_unreadable_answer() {
     let (mut run, mut anomaly) = stale();
     anomaly.name = "unreadable answer".into();
-    assert_eq!(evidence(&run, &anomaly), Evidence::default());
+    assert_eq!(evidence(&run, &anomaly), NodeContext::default());
     let fault = &mut run.history.faults[0];
     (fault.time, fault.f) = (400 * MS, "bit-rot".into());
     (fault.value.links, fault.value.nodes) = (Vec::new(), vec!["n3".into()]);
@@ -366,7 +370,7 @@ fn drawn(f: &'static str, node: &'static str, from: u64, to: u64) -> Drawn {
 }
 
 /// What is told of 1 written via `first` at 1 s, 2 written via n1 at 3 s, and 1 read via `first` at 6 s.
-fn told_of_two_writes(first: &str, faults: &[Drawn]) -> Evidence {
+fn told_of_two_writes(first: &str, faults: &[Drawn]) -> NodeContext {
     let at = |second: u64| second * 1_000 * MS..(second * 1_000 + 60) * MS;
     let calls = vec![
         Call::new(1, at(1), "write", 1).via(first),

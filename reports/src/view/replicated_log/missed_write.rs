@@ -18,7 +18,7 @@ pub(super) struct MissedWrite<'a> {
 }
 
 impl<'a> MissedWrite<'a> {
-    /// That of the headline, or else of the first anomaly that has one.
+    /// The write that the anomaly of the headline has missed, or else that of the first anomaly that has one.
     pub(super) fn of(run: &'a Run) -> Option<MissedWrite<'a>> {
         let mut anomalies = run
             .main_anomaly()
@@ -62,19 +62,20 @@ impl<'a> MissedWrite<'a> {
         let MissedWrite {
             write, read, labels, ..
         } = self;
-        let via = |it: &Operation<'_>| it.node.map(|node| format!(" via {node}")).unwrap_or_default();
+        // A client may have begun at another node than the one that answered.
+        let from = |it: &Operation<'_>| it.node.map(|node| format!(" from {node}")).unwrap_or_default();
         let (sent, answered) = (clock(write.invoked.time, 3), clock(ended(write), 3));
         let first = format!(
-            "Client {} began “{}”{} at {sent}, and got its answer at {answered}.",
+            "Client {} began “{}” at {sent}, and got its answer{} at {answered}.",
             write.process,
             labels.operation(write),
-            via(write)
+            from(write)
         );
         let last = format!(
-            "At {}, “{}”{} missed the write.",
+            "At {}, the answer “{}”{} missed the write.",
             clock(ended(read), 3),
             labels.operation(read),
-            via(read)
+            from(read)
         );
         [(None, first)]
             .into_iter()

@@ -5,16 +5,18 @@ mod missed_write;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
+use std::ops::Range;
 use std::path::Path;
 use std::rc::Rc;
 
 use partita_checker::Verdict;
-use partita_consensus::explain::{Frame, Frames, NodeState, group_in};
+use partita_consensus::explain::{Frame, Frames, NodeState, group_in, time_in};
 use partita_history::OpId;
-use partita_stored_run::{Run, RunFile, compression, groups, shown_group};
+use partita_stored_run::{Run, RunFile, compression, groups, history_queries, shown_group};
 use serde::Serialize;
 
 use self::missed_write::MissedWrite;
+use super::anomaly::ANOMALIES_MAX;
 use super::seconds;
 use crate::{columns, display};
 
@@ -30,8 +32,6 @@ pub(crate) struct ReplicatedLog {
     term_word: &'static str,
     /// Where ballots are too long to read: each of them, in order. The frames have their ranks instead, from 1.
     ballots: Vec<String>,
-    /// How many frames there would be without a limit.
-    events: u64,
     invariants: Vec<Invariant>,
     /// Sentences on a write that a read has missed, each with its line of the trace.
     trail: Vec<(Option<u64>, String)>,
@@ -113,11 +113,16 @@ impl ReplicatedLog {
             );
         }
         let of_invariants = log.invariants.iter().flat_map(|it| it.lines.iter().copied());
-        let mut frames = Frames::marking(
-            of_invariants
-                .chain(log.trail.iter().filter_map(|it| it.0))
-                .collect(),
-        );
+        // A pass opens at the end of the run, so the last event must stay, and those before it.
+        let (mut number, mut last_event) = (0, None);
+        each_line(trace, group, |it| {
+            number += 1;
+            if time_in(it).is_none() && !it.trim_ascii().is_empty() {
+                last_event = Some(number);
+            }
+        })?;
+        let marked = of_invariants.chain(log.trail.iter().filter_map(|it| it.0));
+        let mut frames = Frames::marking(marked.chain(last_event).collect(), wrong_answers(run));
         each_line(trace, group, |it| frames.line(it))?;
         log.notes.extend(
             frames
@@ -130,7 +135,6 @@ impl ReplicatedLog {
                 _ => Vec::new(),
             },
             term_word: frames.term_word(),
-            events: frames.events,
             frames: match frames.kept.iter().any(|it| !it.nodes.is_empty()) {
                 true => packed(frames.kept, room),
                 false => String::new(),
@@ -138,6 +142,15 @@ impl ReplicatedLog {
             ..log
         })
     }
+}
+
+/// For each anomaly that is drawn: the node that answered wrongly, and the time in which it did.
+fn wrong_answers(run: &Run) -> Vec<(String, Range<u64>)> {
+    let culprits = run.anomalies().take(ANOMALIES_MAX);
+    let culprits = culprits.filter_map(|it| run.history.get(it.1.culprit));
+    let answers =
+        culprits.filter_map(|it| Some((it.node?.to_owned(), it.invoked.time..history_queries::ended(&it))));
+    answers.collect()
 }
 
 /// Replaces long ballots by their ranks, and returns them.
@@ -175,10 +188,10 @@ fn each_line(path: &Path, group: Option<&String>, mut take: impl FnMut(&[u8])) -
     Ok(())
 }
 
-/// As many frames as fit, each with the states that differ from the one before.
+/// As many frames as fit. Each has the number of events that are left out before it, and the states that differ from the frame before.
 fn packed(mut frames: Vec<Frame>, room: usize) -> String {
     loop {
-        let mut before: &[_] = &[];
+        let (mut before, mut ordinal): (&[_], _) = (&[], 0);
         let rows = Vec::from_iter(frames.iter().map(|it| {
             let changed = it
                 .nodes
@@ -187,6 +200,7 @@ fn packed(mut frames: Vec<Frame>, room: usize) -> String {
                 .filter(|(at, state)| before.get(*at) != Some(*state));
             let changed = Vec::from_iter(changed.map(|it| &**it.1));
             before = &it.nodes;
+            let left_out = it.ordinal - std::mem::replace(&mut ordinal, it.ordinal) - 1;
             let what = display::clip(&it.what, SENTENCE_CHARS_MAX);
             (
                 it.line,
@@ -195,6 +209,8 @@ fn packed(mut frames: Vec<Frame>, room: usize) -> String {
                 what,
                 it.indexes,
                 it.is_notable,
+                it.is_read,
+                left_out,
                 changed,
             )
         }));

@@ -111,7 +111,7 @@ pub(crate) fn valid(course: &Course) -> Sample {
     }
 }
 
-/// The same with a leader that was cut off, does not know it, and answers a read from its own state.
+/// A cluster of five with a leader that was cut off, does not know it, and answers a read from its own state.
 pub(crate) fn invalid(course: &Course) -> Sample {
     let key = course.keys[0].clone();
     let at = if course.seconds > 20 {

@@ -42,13 +42,46 @@ fn disk<'a>(events: &'a [Value], node: &str, is_raft: bool) -> (BTreeMap<u64, &'
 
 /// For a write that was under way during these lines.
 fn verify(events: &[Value], write: std::ops::Range<usize>, claims: &[(Option<u64>, Claim)], is_raft: bool) {
-    let (
-        Some(born),
-        Claim::Linked {
-            entry: (index, term), ..
-        },
-    ) = claims[0]
-    else {
+    let linked = claims.iter().find_map(|it| match it {
+        (Some(line), Claim::Linked { entry, .. }) => Some((*line, *entry)),
+        _ => None,
+    });
+    // The entries with commands that the trace shows for the first time during the write.
+    let mut seen = BTreeSet::new();
+    let all_entries = (1..)
+        .zip(events)
+        .flat_map(|(line, it)| entries(it).iter().map(move |it| (line, it)));
+    let new = all_entries.filter(|(line, it)| {
+        let ballot = if is_raft { &it[1] } else { &Value::Null };
+        seen.insert(format!("{} {ballot} {}", it[0], it[2])) && write.contains(line) && it[2].is_u64()
+    });
+    let new = Vec::from_iter(new.map(|it| it.1));
+    let hashes = BTreeSet::from_iter(new.iter().map(|it| number(&it[2])));
+    let is_commit = |event: &Value, index| {
+        let members = ["last", "commit", "entry", "snapshot"];
+        event["e"] != "ack" && members.iter().any(|it| number(&event[it]) >= index)
+    };
+    match &claims[0].1 {
+        Claim::Unlinked { .. } => assert_eq!(hashes.len(), 0),
+        Claim::Linked { is_the_only, .. } => assert!(*is_the_only && hashes.len() == 1),
+        Claim::Several {
+            commands,
+            committed,
+            lost,
+        } => {
+            assert_eq!((*commands, *lost > 0), (hashes.len(), linked.is_some()));
+            for &(index, term) in committed {
+                assert!(new.iter().any(|it| it[0] == index && it[1] == term));
+                assert!(events[..write.end].iter().any(|it| is_commit(it, index)));
+            }
+            let has = |is_meant: fn(&Claim) -> bool| claims.iter().any(|it| is_meant(&it.1));
+            let is_lost = has(|it| matches!(it, Claim::Committed { .. }))
+                && has(|it| matches!(it, Claim::Elected { .. } | Claim::Replaced { .. }));
+            assert_eq!(is_lost, *lost > 0, "{claims:?}");
+        }
+        other => panic!("a trail begins with {other:?}"),
+    }
+    let Some((born, (index, term))) = linked else {
         return;
     };
     let at_index = |event| entries(event).iter().find(|it| it[0] == index);
@@ -75,13 +108,18 @@ fn verify(events: &[Value], write: std::ops::Range<usize>, claims: &[(Option<u64
                     && entry[1] == term
                     && !before.iter().any(|it| at_index(it) == Some(entry))
             }
+            Claim::Several { .. } => continue,
+            Claim::AlsoIn { entry: (index, term) } => {
+                let is_copy = |it: &Value| it[0] == *index && it[1] == *term && it[2] == entry[2];
+                write.contains(&line) && entries(event).iter().any(is_copy)
+            }
             Claim::Committed { node } => {
+                let mut own = events[..line].iter().filter(|it| it["n"] == *node);
+                let last_shown = own.rfind(|it| at_index(it).is_some()).and_then(at_index);
                 event["n"] == *node
                     && line < write.end
-                    && event["e"] != "ack"
-                    && ["last", "commit", "entry", "snapshot"]
-                        .iter()
-                        .any(|it| number(&event[it]) >= index)
+                    && is_commit(event, index)
+                    && last_shown.is_some_and(is_own)
             }
             Claim::Stored { nodes } => all
                 .iter()
@@ -171,7 +209,7 @@ fn each_claim_about_a_write_is_true_of_the_trace() {
         [verified::<Raft>(RAFT_BUGS), verified::<MultiPaxos>(PAXOS_BUGS)]
     );
     for kind in
-        "Linked Committed Stored Acknowledged Restart Truncation Elected Replaced ReaderApplied Unharmed"
+        "Several Linked Committed Stored Acknowledged Restart Truncation Elected Replaced ReaderApplied Unharmed"
             .split(' ')
     {
         assert!(all.contains(kind), "no trace gave the claim {kind}");

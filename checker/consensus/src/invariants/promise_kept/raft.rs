@@ -4,13 +4,13 @@ use crate::cluster::{Cluster, quorum};
 use crate::disk::Disk;
 use crate::event::{Kind, Name, Position};
 use crate::evidence::{LOG, PROPOSE};
-use crate::invariants::{Breach, Step};
+use crate::invariants::{Breach, NodeStep};
 
 /// `lost` is the first entry that the node no longer has.
 pub(super) fn check_loss(
-    &Step {
+    &NodeStep {
         cluster, node, event, ..
-    }: &Step<'_>,
+    }: &NodeStep<'_>,
     before: &Disk,
     lost: Position,
 ) -> Option<Breach> {
@@ -32,8 +32,8 @@ pub(super) fn check_loss(
 /// The conflict shows that the others have committed without this node. That is not enough if the voters have changed, since a node
 /// that has missed the change may still win among the old ones. So each set of voters since the cut must be unable to elect without
 /// another node that would refuse a candidate who lacks those entries.
-pub(super) fn is_safe_cut(step: &Step<'_>, before: &Disk, now: &Disk, lost: Position) -> bool {
-    let &Step { cluster, event, .. } = step;
+pub(super) fn is_safe_cut(step: &NodeStep<'_>, before: &Disk, now: &Disk, lost: Position) -> bool {
+    let &NodeStep { cluster, event, .. } = step;
     let Some((committed, _)) = cluster.committed_by(u64::MAX) else {
         return false;
     };

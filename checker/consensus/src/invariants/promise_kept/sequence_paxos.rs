@@ -3,10 +3,10 @@
 use crate::disk::Disk;
 use crate::event::{Name, Protocol};
 use crate::evidence::{GRANT, PROPOSE};
-use crate::invariants::{Breach, Step};
+use crate::invariants::{Breach, NodeStep};
 
-pub(super) fn check_loss(step: &Step<'_>, before: &Disk, now: &Disk) -> Option<Breach> {
-    let &Step { cluster, event, .. } = step;
+pub(super) fn check_loss(step: &NodeStep<'_>, before: &Disk, now: &Disk) -> Option<Breach> {
+    let &NodeStep { cluster, event, .. } = step;
     // An entry that is written again in another ballot is not lost.
     let replaced = (event.entries().iter())
         .find(|new| {
@@ -39,7 +39,7 @@ pub(super) fn check_loss(step: &Step<'_>, before: &Disk, now: &Disk) -> Option<B
 }
 
 /// A new leader adopts a log before it sends anything, so only its promises show that it leads.
-fn has_won(&Step { cluster, event, .. }: &Step<'_>, ballot: u64, slot: u64) -> bool {
+fn has_won(&NodeStep { cluster, event, .. }: &NodeStep<'_>, ballot: u64, slot: u64) -> bool {
     let Some(term) = cluster
         .terms
         .get(&ballot)

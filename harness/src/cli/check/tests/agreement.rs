@@ -139,7 +139,7 @@ fn charted_losses(page: &Json) -> u64 {
     counts.filter_map(Json::as_u64).sum()
 }
 
-/// The same result as a run in this directory.
+/// Stores the result of a check as a run in this directory.
 fn stored(result: &CheckedFile<'_>, history: &History, directory: &Path) -> Run {
     partita_stored_run::write_findings(directory, &result.findings).unwrap();
     let run = Run::of_history(

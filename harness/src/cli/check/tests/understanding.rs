@@ -12,7 +12,7 @@ use crate::check::choose_model::Interpretation;
 const SEEDS: u64 = 12;
 
 /// An operation of a correct system, with the round that it belongs to.
-struct Step {
+struct ExampleCall {
     f: &'static str,
     input: Value,
     /// As [`round`] has it.
@@ -20,14 +20,14 @@ struct Step {
     round: i64,
 }
 
-fn steps(model: &Model, rounds: i64) -> Vec<Step> {
+fn steps(model: &Model, rounds: i64) -> Vec<ExampleCall> {
     let of_round = |number| {
         let steps = round(model.name).0.split("; ");
         steps
             .filter(move |it| number == 1 || !it.starts_with('!'))
             .map(move |it| {
                 let words = Vec::from_iter(it.trim_start_matches('!').split(' '));
-                Step {
+                ExampleCall {
                     f: words[0],
                     input: value(words[1], number),
                     output: words[2],
@@ -125,7 +125,7 @@ fn no_impossible_result_stays_valid() {
         let mut random = Random::seed_from_u64(seed);
         let rounds = random.random_range(3..6);
         let steps = steps(model, rounds);
-        let says_what_is_there = |it: &Step| match model.name {
+        let says_what_is_there = |it: &ExampleCall| match model.name {
             "mutex" | "semaphore" | "owned-mutex" | "reentrant-mutex" => {
                 it.f == "release" && it.round < rounds
             }
