@@ -7,30 +7,30 @@ use serde::{Deserialize, Serialize};
 
 /// The observations of a probe. It is certain until one of them is not what was expected.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Evidence {
+pub(crate) struct FaultEvidence {
     is_uncertain: bool,
     is_skipped: bool,
     pub(crate) notes: Vec<String>,
 }
 
-impl Evidence {
-    pub(crate) fn new(is_certain: bool, note: impl Into<String>) -> Evidence {
-        Evidence {
+impl FaultEvidence {
+    pub(crate) fn new(is_certain: bool, note: impl Into<String>) -> FaultEvidence {
+        FaultEvidence {
             is_uncertain: !is_certain,
             is_skipped: false,
             notes: vec![note.into()],
         }
     }
 
-    pub(crate) fn uncertain(note: impl Into<String>) -> Evidence {
-        Evidence::new(false, note)
+    pub(crate) fn uncertain(note: impl Into<String>) -> FaultEvidence {
+        FaultEvidence::new(false, note)
     }
 
     /// Nothing was done, for this reason.
-    pub(crate) fn skipped(why: &str) -> Evidence {
-        Evidence {
+    pub(crate) fn skipped(why: &str) -> FaultEvidence {
+        FaultEvidence {
             is_skipped: true,
-            ..Evidence::uncertain(why)
+            ..FaultEvidence::uncertain(why)
         }
     }
 
@@ -58,7 +58,7 @@ impl Evidence {
 
     /// Records an observation, and whether it is the expected one.
     pub(crate) fn check(&mut self, holds: bool, note: impl Into<String>) {
-        self.add(Evidence::new(holds, note));
+        self.add(FaultEvidence::new(holds, note));
     }
 
     /// Records an unexpected observation.
@@ -67,33 +67,33 @@ impl Evidence {
     }
 
     /// Appends other evidence. The result is certain if both are.
-    pub(crate) fn add(&mut self, other: Evidence) {
+    pub(crate) fn add(&mut self, other: FaultEvidence) {
         self.is_uncertain |= other.is_uncertain;
         self.notes.extend(other.notes);
     }
 
-    /// Like [`add`](Evidence::add), by value.
-    pub(crate) fn and(mut self, other: Evidence) -> Evidence {
+    /// Like [`add`](FaultEvidence::add), by value.
+    pub(crate) fn and(mut self, other: FaultEvidence) -> FaultEvidence {
         self.add(other);
         self
     }
 
     /// Becomes uncertain if the action that was probed failed.
-    pub(crate) fn unless(self, action: Result<(), impl fmt::Display>) -> Evidence {
+    pub(crate) fn unless(self, action: Result<(), impl fmt::Display>) -> FaultEvidence {
         match action {
             Ok(()) => self,
-            Err(error) => Evidence::uncertain(error.to_string()).and(self),
+            Err(error) => FaultEvidence::uncertain(error.to_string()).and(self),
         }
     }
 }
 
-impl FromIterator<Evidence> for Evidence {
-    fn from_iter<I: IntoIterator<Item = Evidence>>(all: I) -> Evidence {
-        all.into_iter().fold(Evidence::default(), Evidence::and)
+impl FromIterator<FaultEvidence> for FaultEvidence {
+    fn from_iter<I: IntoIterator<Item = FaultEvidence>>(all: I) -> FaultEvidence {
+        all.into_iter().fold(FaultEvidence::default(), FaultEvidence::and)
     }
 }
 
-impl fmt::Display for Evidence {
+impl fmt::Display for FaultEvidence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.notes.join("; "))
     }

@@ -15,7 +15,7 @@ use partita_generator::{Client, Generator, Op, Random, UntilOk};
 use partita_history::{EventType, OpEvent, Value, object};
 use rand::RngExt;
 
-use self::compaction_cycle::{CompactionCycle, Step};
+use self::compaction_cycle::{CompactionCycle, WriterStep};
 use self::reads_and_writes::Store;
 use self::watchers::Watchers;
 use crate::builtin_definition::Builtin;
@@ -142,10 +142,10 @@ impl Generator for Operations {
             return Some(store.request(self.style, rng));
         }
         Some(match self.compactions.next(client.process, self.now, rng) {
-            Step::Any => store.request(self.style, rng),
-            Step::Read => store.read(self.style, rng),
-            Step::Delete => store.delete_existing(self.style, rng),
-            Step::Compact => store.compact(rng),
+            WriterStep::Any => store.request(self.style, rng),
+            WriterStep::Read => store.read(self.style, rng),
+            WriterStep::Delete => store.delete_existing(self.style, rng),
+            WriterStep::Compact => store.compact(rng),
         })
     }
 

@@ -14,7 +14,7 @@ pub struct ObjectType {
     /// What a read returns.
     pub contents: Contents,
     /// Operations on a new object, to be run in this order.
-    pub example: &'static [Step],
+    pub example: &'static [ExampleCall],
     /// In the order of `functions`.
     signatures: &'static [Signature],
 }
@@ -35,7 +35,7 @@ pub enum Contents {
 
 /// A function, its argument as JSON, and its result as JSON. The result is empty if any will do, and `None` if the
 /// operation must fail.
-pub type Step = (&'static str, &'static str, Option<&'static str>);
+pub type ExampleCall = (&'static str, &'static str, Option<&'static str>);
 
 /// What a function takes, changes and returns. It is the same in every type that has a function of that name, except for the
 /// [`ORDERED_MAP`].

@@ -1,6 +1,6 @@
 //! Names what happened in a test case that no order explains. A classic name is given only if the record proves it.
 
-use crate::record::{Answer, Kind, Level, Outcome, Record, Row, State, cell};
+use crate::record::{Answer, Kind, Level, Record, ReplayOutcome, Row, State, cell};
 use crate::search::{DeadEnd, Objection, apply, difference};
 
 /// What went wrong. Steps are positions in the test case.
@@ -79,7 +79,7 @@ fn replays(record: &Record, session: usize) -> impl Iterator<Item = (&State, &[A
         .replays
         .iter()
         .filter_map(move |replay| match &*replay.gave {
-            Outcome::Done(answers, after) if replay.session == Some(session) => {
+            ReplayOutcome::Done(answers, after) if replay.session == Some(session) => {
                 Some((&replay.on, &answers[..], after))
             }
             _ => None,

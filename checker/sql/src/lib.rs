@@ -15,8 +15,8 @@ mod tests;
 
 pub use anomaly::Anomaly;
 pub use record::{
-    Answer, Exception, Kind, Level, Outcome, Reason, Record, Replay, Row, SESSIONS, State, Step, TestCase,
-    When, with_tables,
+    Answer, Exception, Kind, Level, Reason, Record, Replay, ReplayOutcome, Row, SESSIONS, SqlStep, State,
+    TestCase, When, with_tables,
 };
 pub use search::{Progress, progress};
 pub use story::{Line, Violation};

@@ -104,7 +104,7 @@ impl Kind {
 /// One statement. It is stored as a list, to keep histories small.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(from = "StoredStep", into = "StoredStep")]
-pub struct Step {
+pub struct SqlStep {
     /// Who sends it, from 0.
     pub session: usize,
     /// What it is for.
@@ -117,7 +117,7 @@ pub struct Step {
 
 type StoredStep = (usize, Kind, String, String);
 
-impl From<StoredStep> for Step {
+impl From<StoredStep> for SqlStep {
     fn from((session, kind, sql, forms): StoredStep) -> Self {
         Self {
             session,
@@ -128,8 +128,8 @@ impl From<StoredStep> for Step {
     }
 }
 
-impl From<Step> for StoredStep {
-    fn from(step: Step) -> Self {
+impl From<SqlStep> for StoredStep {
+    fn from(step: SqlStep) -> Self {
         (step.session, step.kind, (*step.sql).into(), (*step.forms).into())
     }
 }
@@ -147,7 +147,7 @@ pub struct TestCase {
     #[serde(with = "shared")]
     pub rows: State,
     /// The statements, in the order in which they are sent.
-    pub steps: Vec<Step>,
+    pub steps: Vec<SqlStep>,
     /// Whether the database crashes after the last one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub crash: bool,
@@ -181,7 +181,7 @@ impl TestCase {
     }
 
     /// The steps of a session, with their positions.
-    pub fn steps_of(&self, session: usize) -> impl Iterator<Item = (usize, &Step)> {
+    pub fn steps_of(&self, session: usize) -> impl Iterator<Item = (usize, &SqlStep)> {
         self.steps
             .iter()
             .enumerate()
@@ -238,7 +238,7 @@ pub enum Answer {
 /// What a transaction did alone.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Outcome {
+pub enum ReplayOutcome {
     /// It committed: the answers to its [lasting](TestCase::lasting) steps, and the rows afterwards.
     Done(Vec<Answer>, #[serde(with = "shared")] State),
     /// It broke a constraint, with this error.
@@ -259,7 +259,7 @@ pub struct Replay {
     pub on: State,
     /// What it did.
     #[serde(with = "shared")]
-    pub gave: Arc<Outcome>,
+    pub gave: Arc<ReplayOutcome>,
 }
 
 /// What must have happened after a transaction's snapshot for an exception to apply.

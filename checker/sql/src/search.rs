@@ -2,7 +2,9 @@
 //!
 //! It ignores real time, which neither level promises.
 
-use crate::record::{Answer, Exception, Kind, Level, Outcome, Reason, Record, SESSIONS, State, When, cell};
+use crate::record::{
+    Answer, Exception, Kind, Level, Reason, Record, ReplayOutcome, SESSIONS, State, When, cell,
+};
 
 /// How far the replays of a record go.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -76,7 +78,7 @@ fn unfit(record: &Record) -> Option<Reason> {
     }
     let lengths: [_; SESSIONS] = std::array::from_fn(|session| test_case.lasting(session).len());
     for replay in &record.replays {
-        if let Outcome::Done(answers, after) = &*replay.gave
+        if let ReplayOutcome::Done(answers, after) = &*replay.gave
             && (!whole(after)
                 || replay
                     .session
@@ -95,10 +97,10 @@ fn unrepeatable(record: &Record) -> Option<Reason> {
             .filter(|other| other.session == one.session && other.on == one.on)
         {
             match (&*one.gave, &*other.gave) {
-                (Outcome::Failed(error), _) => return Some(Reason::ReplayFailed(error.clone())),
+                (ReplayOutcome::Failed(error), _) => return Some(Reason::ReplayFailed(error.clone())),
                 // Which row an error names may depend on their order.
-                (Outcome::Refused(_), Outcome::Refused(_))
-                | (Outcome::Impossible(_), Outcome::Impossible(_)) => {}
+                (ReplayOutcome::Refused(_), ReplayOutcome::Refused(_))
+                | (ReplayOutcome::Impossible(_), ReplayOutcome::Impossible(_)) => {}
                 (one, other) if one == other => {}
                 _ => return Some(Reason::Unrepeatable),
             }
@@ -245,17 +247,17 @@ impl<'a> Search<'a> {
             return false;
         }
         let left_by =
-            |&at: &usize| matches!(&*record.replays[at].gave, Outcome::Done(_, after) if *after == end);
+            |&at: &usize| matches!(&*record.replays[at].gave, ReplayOutcome::Done(_, after) if *after == end);
         // Changes that are each allowed may together break a unique or a foreign key, which only a form of the schema adds.
         if end == record.life.rows || record.life.schema_forms.is_empty() || self.used.iter().any(left_by) {
             return true;
         }
         match self.replay(None, &end) {
-            Some(Outcome::Done(..)) => return true,
-            Some(Outcome::Impossible(error) | Outcome::Refused(error)) => {
+            Some(ReplayOutcome::Done(..)) => return true,
+            Some(ReplayOutcome::Impossible(error) | ReplayOutcome::Refused(error)) => {
                 self.object(Objection::BrokenEnd(error))
             }
-            Some(Outcome::Failed(_)) | None => {}
+            Some(ReplayOutcome::Failed(_)) | None => {}
         }
         false
     }
@@ -274,10 +276,10 @@ impl<'a> Search<'a> {
                 .get_or_insert_with(|| Reason::Documented(exception.name.clone()));
         }
         let objection = match outcome {
-            Outcome::Failed(_) => return None,
-            Outcome::Refused(error) => Objection::Refused(error),
-            Outcome::Impossible(error) => Objection::Impossible(error),
-            Outcome::Done(answers, after) => match difference(self.record, turn.session, answers) {
+            ReplayOutcome::Failed(_) => return None,
+            ReplayOutcome::Refused(error) => Objection::Refused(error),
+            ReplayOutcome::Impossible(error) => Objection::Impossible(error),
+            ReplayOutcome::Done(answers, after) => match difference(self.record, turn.session, answers) {
                 Some((step, answer)) => Objection::Answer(step, answer),
                 None => match apply(&snapshot, after, self.states.last()?) {
                     Some(state) => return Some(state),
@@ -289,7 +291,7 @@ impl<'a> Search<'a> {
         None
     }
 
-    fn replay(&mut self, session: Option<usize>, on: &State) -> Option<&'a Outcome> {
+    fn replay(&mut self, session: Option<usize>, on: &State) -> Option<&'a ReplayOutcome> {
         let replays = &self.record.replays;
         let Some(at) = replays
             .iter()
@@ -298,7 +300,7 @@ impl<'a> Search<'a> {
             self.missing.get_or_insert_with(|| (session, on.clone()));
             return None;
         };
-        if let Outcome::Failed(error) = &*replays[at].gave {
+        if let ReplayOutcome::Failed(error) = &*replays[at].gave {
             self.doubt = Some(Reason::ReplayFailed(error.clone()));
         }
         self.used.push(at);
@@ -310,7 +312,7 @@ impl<'a> Search<'a> {
     }
 
     /// Whether the exception lets the transaction do something else in this turn than it does alone.
-    fn excuses(&self, exception: &Exception, turn: Turn, outcome: &Outcome) -> bool {
+    fn excuses(&self, exception: &Exception, turn: Turn, outcome: &ReplayOutcome) -> bool {
         let (test_case, snapshot) = (&self.record.life, &self.states[turn.sees]);
         let freed = |later: &State, table: usize, columns: [usize; 2]| {
             let same = |old: &str, new: &str| columns.iter().all(|&at| cell(old, at) == cell(new, at));
@@ -327,7 +329,7 @@ impl<'a> Search<'a> {
             .iter()
             .any(|later| match exception.when {
                 When::Changed => later != snapshot,
-                When::Refused => later != snapshot && matches!(outcome, Outcome::Refused(_)),
+                When::Refused => later != snapshot && matches!(outcome, ReplayOutcome::Refused(_)),
                 When::KeyFreed => (0..later.len()).any(|table| freed(later, table, [0, 1])),
                 When::ReferenceFreed => {
                     later.len() > 1 && test_case.schema.iter().any(acts) && freed(later, 1, [0, 2])
@@ -346,11 +348,11 @@ impl<'a> Search<'a> {
         });
         concerned.is_some_and(|first| match outcome {
             // Up to that statement, the snapshot holds.
-            Outcome::Done(answers, _) => {
+            ReplayOutcome::Done(answers, _) => {
                 difference(self.record, turn.session, answers).is_none_or(|(at, _)| at >= first)
             }
-            Outcome::Refused(_) => true,
-            Outcome::Impossible(_) | Outcome::Failed(_) => false,
+            ReplayOutcome::Refused(_) => true,
+            ReplayOutcome::Impossible(_) | ReplayOutcome::Failed(_) => false,
         })
     }
 }

@@ -12,14 +12,14 @@ fn rows(text: &str) -> Vec<Row> {
 }
 
 /// The model's only constraints are the key, and that at most one value is 7.
-fn alone(test_case: &TestCase, session: Option<usize>, on: &State) -> Outcome {
+fn alone(test_case: &TestCase, session: Option<usize>, on: &State) -> ReplayOutcome {
     let pairs = on[0].iter().map(|row| row.split_once(", ").unwrap());
     let mut table: BTreeMap<&str, i64> = pairs.map(|(key, value)| (key, value.parse().unwrap())).collect();
     let listed = |table: &BTreeMap<&str, i64>| -> Vec<Row> {
         table.iter().map(|(k, v)| format!("{k}, {v}")).collect()
     };
     if table.values().filter(|&&value| value == 7).count() > 1 {
-        return Outcome::Impossible("two sevens".into());
+        return ReplayOutcome::Impossible("two sevens".into());
     }
     let mut answers = Vec::new();
     for at in session.into_iter().flat_map(|session| test_case.lasting(session)) {
@@ -29,12 +29,12 @@ fn alone(test_case: &TestCase, session: Option<usize>, on: &State) -> Outcome {
             ("add", key) => Answer::Count(table.get_mut(key).map(|value| *value += 1).is_some().into()),
             ("delete", key) => Answer::Count(table.remove(key).is_some().into()),
             (_, key) if table.contains_key(key) || table.values().any(|&value| value == 7) => {
-                return Outcome::Refused("duplicate".into());
+                return ReplayOutcome::Refused("duplicate".into());
             }
             (_, key) => Answer::Count(table.insert(key, 7).is_none().into()),
         });
     }
-    Outcome::Done(answers, vec![listed(&table)].into())
+    ReplayOutcome::Done(answers, vec![listed(&table)].into())
 }
 
 /// Plays on the rows `1=0 2=0`. A write affects one row, and a read's rows follow a colon.
@@ -65,7 +65,7 @@ fn record(level: Level, steps: &str, end: &str) -> Record {
             (sql, _) => (Kind::Write, sql, Answer::Count(1)),
         };
         for (kind, sql, answer) in begin.into_iter().chain([step]) {
-            record.life.steps.push(Step {
+            record.life.steps.push(SqlStep {
                 session,
                 kind,
                 sql: sql.into(),
@@ -164,7 +164,7 @@ fn a_record_with_a_gap_raises_no_alarm() {
     };
     assert_eq!(after(|it| it.replays.truncate(3)), "missing-replay");
     assert_eq!(
-        after(|it| it.replays[1].gave = Outcome::Failed("busy".into()).into()),
+        after(|it| it.replays[1].gave = ReplayOutcome::Failed("busy".into()).into()),
         "replay-failed"
     );
     assert_eq!(
@@ -220,7 +220,7 @@ fn a_cascade_may_skip_a_row_that_was_deleted_meanwhile() {
     .map(|(session, on, answers, after)| Replay {
         session: Some(session),
         on: on.clone(),
-        gave: Outcome::Done(answers, after.clone()).into(),
+        gave: ReplayOutcome::Done(answers, after.clone()).into(),
     })
     .into();
     (record.life.rows, record.end) = (both, none);

@@ -2,14 +2,14 @@
 
 use partita_history::History;
 
-use super::evidence::Evidence;
+use super::evidence::ConvergenceEvidence;
 use super::models::{self, Eventual};
 use super::{counter, queue, register, set_findings};
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker};
 use crate::input_error::InputError;
 use crate::verdict::Verdict;
 
-type Find = for<'h> fn(&'h History, &CheckContext<'_>) -> Result<Evidence<'h>, InputError>;
+type Find = for<'h> fn(&'h History, &CheckContext<'_>) -> Result<ConvergenceEvidence<'h>, InputError>;
 
 pub(crate) struct EventualChecker {
     pub(crate) eventual: &'static Eventual,

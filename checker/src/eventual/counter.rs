@@ -12,7 +12,7 @@ use partita_history::{History, OpId, Value, counted};
 
 use super::claim::{Claim, Said, WrongSum};
 use super::counter_findings;
-use super::evidence::{ALONE, Evidence, Kind};
+use super::evidence::{ALONE, ConvergenceEvidence, Kind};
 use super::models::COUNTER;
 use super::operation::Op;
 use super::split_by_key::{Object, each_object};
@@ -90,15 +90,18 @@ pub fn counter(history: &History, options: &Options) -> Result<CounterResult, In
     })
 }
 
-pub(super) fn find<'h>(history: &'h History, context: &CheckContext<'_>) -> Result<Evidence<'h>, InputError> {
+pub(super) fn find<'h>(
+    history: &'h History,
+    context: &CheckContext<'_>,
+) -> Result<ConvergenceEvidence<'h>, InputError> {
     judge_all(history, context).map(|(evidence, _)| evidence)
 }
 
 fn judge_all<'h>(
     history: &'h History,
     context: &CheckContext<'_>,
-) -> Result<(Evidence<'h>, Vec<Counter>), InputError> {
-    let mut evidence = Evidence::new(history, context.options);
+) -> Result<(ConvergenceEvidence<'h>, Vec<Counter>), InputError> {
+    let mut evidence = ConvergenceEvidence::new(history, context.options);
     let (mut counters, mut steps) = (Vec::new(), STEPS_MIN);
     let mut series = context.wants_findings.then(counter_findings::series);
     let judged = each_object(history, &COUNTER, context, |object| {
@@ -191,7 +194,7 @@ struct Begun {
 
 fn judge<'h>(
     object: &Object<'h, '_>,
-    evidence: &mut Evidence<'h>,
+    evidence: &mut ConvergenceEvidence<'h>,
     steps: &mut usize,
 ) -> Result<Counter, InputError> {
     let finals = object.final_reads();

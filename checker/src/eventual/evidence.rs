@@ -45,7 +45,7 @@ pub(super) const DISAGREE: Kind = Kind {
 pub(super) const ALONE: (usize, [&Value; 0]) = (0, []);
 
 /// What was found so far.
-pub(crate) struct Evidence<'h> {
+pub(crate) struct ConvergenceEvidence<'h> {
     pub(super) words: Words<'h>,
     explained_max: usize,
     pub(super) found: Collector<&'static Kind, Story>,
@@ -70,11 +70,11 @@ pub(crate) struct Evidence<'h> {
     assumptions: Vec<String>,
 }
 
-impl<'h> Evidence<'h> {
-    pub(super) fn new(history: &'h History, options: &Options) -> Evidence<'h> {
+impl<'h> ConvergenceEvidence<'h> {
+    pub(super) fn new(history: &'h History, options: &Options) -> ConvergenceEvidence<'h> {
         let mut assumptions = options.assumptions();
         assumptions.push("the system had settled when the final reads began".to_owned());
-        Evidence {
+        ConvergenceEvidence {
             words: Words::new(history),
             explained_max: options.explained_max.max(1),
             found: Collector::new(options.explained_max.max(1)),

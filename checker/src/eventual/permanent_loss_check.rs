@@ -4,7 +4,7 @@ use partita_history::{History, Outcome};
 use rustc_hash::FxHashSet;
 
 use super::checkers::{EventualChecker, weakening};
-use super::evidence::Evidence;
+use super::evidence::ConvergenceEvidence;
 use super::models::{COUNTER, QUEUE, REGISTER};
 use crate::history_checker::CheckContext;
 use crate::verdict::{Analysis, Anomaly, AnomalyFamily, Verdict};
@@ -22,7 +22,7 @@ const OVERWRITTEN: &str = "but they can't show that of a write which was overwri
 /// What the final reads of a history show that is not linearizable.
 pub(crate) struct Losses<'h> {
     checker: &'static EventualChecker,
-    evidence: Evidence<'h>,
+    evidence: ConvergenceEvidence<'h>,
 }
 
 impl<'h> Losses<'h> {

@@ -7,7 +7,7 @@ use partita_history::{History, OpId, Outcome, Value, counted};
 use rustc_hash::FxHashMap;
 
 use super::claim::{Claim, Noun};
-use super::evidence::{Evidence, Kind};
+use super::evidence::{ConvergenceEvidence, Kind};
 use super::final_reads::FinalReads;
 use super::models::QUEUE;
 use super::queue_findings;
@@ -80,15 +80,18 @@ pub fn queue(history: &History, options: &Options) -> Result<QueueResult, InputE
     })
 }
 
-pub(super) fn find<'h>(history: &'h History, context: &CheckContext<'_>) -> Result<Evidence<'h>, InputError> {
+pub(super) fn find<'h>(
+    history: &'h History,
+    context: &CheckContext<'_>,
+) -> Result<ConvergenceEvidence<'h>, InputError> {
     judge_all(history, context).map(|(evidence, _)| evidence)
 }
 
 fn judge_all<'h>(
     history: &'h History,
     context: &CheckContext<'_>,
-) -> Result<(Evidence<'h>, QueueResult), InputError> {
-    let mut evidence = Evidence::new(history, context.options);
+) -> Result<(ConvergenceEvidence<'h>, QueueResult), InputError> {
+    let mut evidence = ConvergenceEvidence::new(history, context.options);
     let mut figures = QueueResult::default();
     let mut series = context.wants_findings.then(queue_findings::series);
     let judged = each_object(history, &QUEUE, context, |object| {
@@ -145,7 +148,7 @@ struct Item {
 
 fn judge<'h>(
     object: &Object<'h, '_>,
-    evidence: &mut Evidence<'h>,
+    evidence: &mut ConvergenceEvidence<'h>,
     figures: &mut QueueResult,
 ) -> Result<(), InputError> {
     let mut items: FxHashMap<&Value, Item> = FxHashMap::default();

@@ -8,7 +8,7 @@ use partita_history::{History, Value, counted};
 use rustc_hash::FxHashMap;
 
 use super::claim::{Claim, Said};
-use super::evidence::{ALONE, Evidence, Kind};
+use super::evidence::{ALONE, ConvergenceEvidence, Kind};
 use super::models::REGISTER;
 use super::operation::Op;
 use super::split_by_key::{Object, each_object};
@@ -82,8 +82,11 @@ impl<'h> LastWrites<'h> {
     }
 }
 
-pub(super) fn find<'h>(history: &'h History, context: &CheckContext<'_>) -> Result<Evidence<'h>, InputError> {
-    let mut evidence = Evidence::new(history, context.options);
+pub(super) fn find<'h>(
+    history: &'h History,
+    context: &CheckContext<'_>,
+) -> Result<ConvergenceEvidence<'h>, InputError> {
+    let mut evidence = ConvergenceEvidence::new(history, context.options);
     let (mut confirmed, mut all) = (0, 0);
     let judged = each_object(history, &REGISTER, context, |object| {
         confirmed += u64::from(judge(object, &mut evidence)?);
@@ -105,7 +108,7 @@ pub(super) fn find<'h>(history: &'h History, context: &CheckContext<'_>) -> Resu
 }
 
 /// Whether the register was read after an acknowledged write had ended.
-fn judge<'h>(object: &Object<'h, '_>, evidence: &mut Evidence<'h>) -> Result<bool, InputError> {
+fn judge<'h>(object: &Object<'h, '_>, evidence: &mut ConvergenceEvidence<'h>) -> Result<bool, InputError> {
     let finals = object.final_reads();
     evidence.note(&finals, |read| read.output);
     let words = evidence.words;

@@ -10,7 +10,7 @@ use partita_history::{History, Moment, OpId, Outcome, Value, counted};
 use rustc_hash::FxHashMap;
 
 use super::claim::Said;
-use super::evidence::{Evidence, Kind};
+use super::evidence::{ConvergenceEvidence, Kind};
 use super::final_reads::FinalReads;
 use super::models::{Eventual, LIST};
 use super::operation::Op;
@@ -46,8 +46,8 @@ pub(super) fn find<'h>(
     model: &Eventual,
     context: &CheckContext<'_>,
     mut arrivals: Option<&mut Arrivals>,
-) -> Result<Evidence<'h>, InputError> {
-    let mut evidence = Evidence::new(history, context.options);
+) -> Result<ConvergenceEvidence<'h>, InputError> {
+    let mut evidence = ConvergenceEvidence::new(history, context.options);
     let (mut latencies, mut unread, mut removed) = (Vec::new(), 0, 0);
     let judged = each_object(history, model, context, |object| {
         let set = Set::of(object, model.model.name == LIST.model.name)?;
@@ -352,7 +352,7 @@ impl<'h, 'o> Set<'h, 'o> {
     }
 
     /// The fate of each element.
-    fn judge(&self, evidence: &mut Evidence<'h>) -> Vec<Fate> {
+    fn judge(&self, evidence: &mut ConvergenceEvidence<'h>) -> Vec<Fate> {
         evidence.note(&self.finals, |read| {
             (self.found(read), self.is_list.then_some(read.output))
         });
@@ -414,7 +414,12 @@ impl<'h, 'o> Set<'h, 'o> {
     }
 
     /// Judges an element that nobody removed.
-    fn judge_added(&self, place: u32, evidence: &mut Evidence<'h>, wrong: &mut [Wrongs<'h>]) -> Fate {
+    fn judge_added(
+        &self,
+        place: u32,
+        evidence: &mut ConvergenceEvidence<'h>,
+        wrong: &mut [Wrongs<'h>],
+    ) -> Fate {
         let it = &self.elements[place as usize];
         // What was there at first is known from the beginning.
         let known = match it.known {
@@ -448,7 +453,12 @@ impl<'h, 'o> Set<'h, 'o> {
 
     /// Judges an element that was also removed, as a register of one bit. Where an addition and a removal came through
     /// different nodes, either may win.
-    fn judge_removed(&self, place: u32, evidence: &mut Evidence<'h>, wrong: &mut [Wrongs<'h>]) -> Fate {
+    fn judge_removed(
+        &self,
+        place: u32,
+        evidence: &mut ConvergenceEvidence<'h>,
+        wrong: &mut [Wrongs<'h>],
+    ) -> Fate {
         let it = &self.elements[place as usize];
         let changes = &self.changes[self.changes.partition_point(|change| change.place < place)..];
         let changes = &changes[..changes.partition_point(|change| change.place == place)];

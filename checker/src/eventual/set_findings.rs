@@ -2,7 +2,7 @@
 
 use partita_history::History;
 
-use super::evidence::Evidence;
+use super::evidence::ConvergenceEvidence;
 use super::models::{LIST, SET};
 use super::propagation_times::Arrivals;
 use super::set::find;
@@ -36,7 +36,7 @@ pub fn set(history: &History, options: &Options) -> Result<SetResult, InputError
 pub(super) fn find_in_sets<'h>(
     history: &'h History,
     context: &CheckContext<'_>,
-) -> Result<Evidence<'h>, InputError> {
+) -> Result<ConvergenceEvidence<'h>, InputError> {
     let mut arrivals = context.wants_findings.then(Arrivals::default);
     let mut evidence = find(history, &SET, context, arrivals.as_mut())?;
     evidence.findings = arrivals.map(findings).unwrap_or_default();
@@ -46,7 +46,7 @@ pub(super) fn find_in_sets<'h>(
 pub(super) fn find_in_lists<'h>(
     history: &'h History,
     context: &CheckContext<'_>,
-) -> Result<Evidence<'h>, InputError> {
+) -> Result<ConvergenceEvidence<'h>, InputError> {
     find(history, &LIST, context, None)
 }
 

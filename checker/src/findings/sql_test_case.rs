@@ -11,13 +11,13 @@ pub struct SqlTestCase {
     pub script: String,
     setup: Vec<String>,
     names: Vec<String>,
-    steps: Vec<Step>,
+    steps: Vec<ShownStatement>,
     end: String,
     orders: Vec<String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Step {
+struct ShownStatement {
     column: usize,
     sql: String,
     answer: String,
@@ -27,7 +27,7 @@ struct Step {
 
 impl SqlTestCase {
     pub(crate) fn new(operation: OpId, it: Violation) -> SqlTestCase {
-        let steps = it.lines.into_iter().map(|line| Step {
+        let steps = it.lines.into_iter().map(|line| ShownStatement {
             column: line.column,
             sql: line.sql,
             answer: line.answer,

@@ -42,7 +42,7 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
                 sweep: sweep(specification).into_monitor(classes),
                 steps: classes
                     .iter()
-                    .map(|class| step(class, false).unwrap_or(Step::Increment))
+                    .map(|class| step(class, false).unwrap_or(CounterStep::Increment))
                     .collect(),
                 initial: initial(specification),
             }),
@@ -59,7 +59,7 @@ pub(crate) fn stream(specification: &dyn Specification) -> Box<dyn OnlineSweep> 
 struct Plain {
     sweep: Box<dyn Monitor>,
     /// The step of each class. They are right only if the sweep applies, and are used only then.
-    steps: Vec<Step>,
+    steps: Vec<CounterStep>,
     initial: i64,
 }
 
@@ -84,7 +84,7 @@ impl Plain {
         };
         let mut ends: Vec<(u32, u32)> = (0..entries.len() as u32)
             .filter_map(|index| match of(index) {
-                (Step::Increment, entry) => Some((entry.deadline?, index)),
+                (CounterStep::Increment, entry) => Some((entry.deadline?, index)),
                 _ => None,
             })
             .collect();
@@ -95,7 +95,7 @@ impl Plain {
             while ends.get(ended).is_some_and(|&(end, _)| end < entry.invoked) {
                 ended += 1;
             }
-            if let (Step::Read(count), Some(_)) = (step, entry.deadline)
+            if let (CounterStep::Read(count), Some(_)) = (step, entry.deadline)
                 && count.saturating_sub(self.initial) < ended as i64
                 && stale.is_none_or(|(lowest, _)| count < lowest)
             {
@@ -125,11 +125,11 @@ fn sweep(specification: &dyn Specification) -> Translated<Counter> {
     Translated::new(Counter::new(initial), move |class| step(class, overflows))
 }
 
-fn step(class: &OpClass, overflows: bool) -> Result<Step, &'static str> {
+fn step(class: &OpClass, overflows: bool) -> Result<CounterStep, &'static str> {
     match (class.action, &class.argument, &class.result) {
         _ if overflows => Err(OVERFLOWS),
-        (READ, _, Value::Int(count)) => Ok(Step::Read(*count)),
-        (ADD, Value::Int(1), Value::Null) => Ok(Step::Increment),
+        (READ, _, Value::Int(count)) => Ok(CounterStep::Read(*count)),
+        (ADD, Value::Int(1), Value::Null) => Ok(CounterStep::Increment),
         (ADD, Value::Int(1), _) => Err("some increments tell the count"),
         _ => Err(NOT_BY_ONE),
     }
@@ -137,7 +137,7 @@ fn step(class: &OpClass, overflows: bool) -> Result<Step, &'static str> {
 
 /// What an operation does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum CounterStep {
     Increment,
     Read(i64),
 }
@@ -179,19 +179,19 @@ impl Counter {
 }
 
 impl Sweep for Counter {
-    type Step = Step;
+    type Step = CounterStep;
 
-    fn is_observer(step: Step) -> bool {
-        matches!(step, Step::Read(_))
+    fn is_observer(step: CounterStep) -> bool {
+        matches!(step, CounterStep::Read(_))
     }
 
-    fn begin(&mut self, operation: &Operation<Step>, order: &mut Order) {
+    fn begin(&mut self, operation: &Operation<CounterStep>, order: &mut Order) {
         let index = operation.index;
         match operation.step {
-            Step::Increment => self.increments.push(Reverse((operation.deadline, index))),
-            Step::Read(count) if count < self.count => self.late.push(index),
-            Step::Read(count) if count > self.count => self.reads.push(Reverse((count, index))),
-            Step::Read(_) => {
+            CounterStep::Increment => self.increments.push(Reverse((operation.deadline, index))),
+            CounterStep::Read(count) if count < self.count => self.late.push(index),
+            CounterStep::Read(count) if count > self.count => self.reads.push(Reverse((count, index))),
+            CounterStep::Read(_) => {
                 order.push(index);
                 if self.count == self.initial {
                     order.settle();
@@ -200,16 +200,16 @@ impl Sweep for Counter {
         }
     }
 
-    fn end(&mut self, operation: &Operation<Step>, order: &mut Order) -> Result<(), Violation> {
+    fn end(&mut self, operation: &Operation<CounterStep>, order: &mut Order) -> Result<(), Violation> {
         match operation.step {
-            Step::Increment => {
+            CounterStep::Increment => {
                 match self.increments.peek() == Some(&Reverse((operation.deadline, operation.index))) {
                     true => self.increment(order),
                     false => Ok(()),
                 }
             }
-            Step::Read(_) if self.late.contains(&operation.index) => Err(Violation),
-            Step::Read(count) => {
+            CounterStep::Read(_) if self.late.contains(&operation.index) => Err(Violation),
+            CounterStep::Read(count) => {
                 while self.count < count {
                     self.increment(order)?;
                 }

@@ -26,7 +26,7 @@ use crate::subhistory::{Classes, Entry, intern};
 
 /// What an operation does; items are numbered.
 #[derive(Clone, Debug)]
-enum Step {
+enum GrowOnlyStep {
     Put(u32),
     Read {
         /// For a set, sorted by number.
@@ -38,7 +38,7 @@ enum Step {
 
 /// The classes as steps.
 struct GrowOnly {
-    steps: Vec<Step>,
+    steps: Vec<GrowOnlyStep>,
     initial: Vec<u32>,
     /// Whether the items have an order.
     is_list: bool,
@@ -73,14 +73,14 @@ fn make(classes: &Classes, specification: &dyn Specification, is_list: bool) -> 
     let step = |class| {
         let class: &OpClass = class;
         if matches!(class.action, list::APPEND | grow_only_set::ADD) {
-            return Step::Put(numbered(std::slice::from_ref(&class.argument))[0]);
+            return GrowOnlyStep::Put(numbered(std::slice::from_ref(&class.argument))[0]);
         }
         let items = numbered(items_of(&class.result));
         let is_impossible = match is_list {
             true => !items.starts_with(&initial),
             false => items.windows(2).any(|pair| pair[0] == pair[1]) || !contains(&items, &initial),
         };
-        Step::Read { items, is_impossible }
+        GrowOnlyStep::Read { items, is_impossible }
     };
     let steps = classes.iter().map(step).collect();
     Box::new(GrowOnly {
@@ -129,17 +129,17 @@ impl Monitor for GrowOnly {
     }
 }
 
-fn has_repeated_items(operations: &[Operation<&Step>]) -> bool {
+fn has_repeated_items(operations: &[Operation<&GrowOnlyStep>]) -> bool {
     let mut seen = FxHashSet::default();
     operations
         .iter()
-        .any(|operation| matches!(operation.step, Step::Put(item) if !seen.insert(*item)))
+        .any(|operation| matches!(operation.step, GrowOnlyStep::Put(item) if !seen.insert(*item)))
 }
 
 /// Makes a core of a violation by adding the operations that put in the items of its reads. Without these, the reads would be wrong
 /// for another reason than in the whole history. Items that none of these reads holds can be left out, so the core has a
 /// linearization if the whole history has one.
-fn with_evidence(operations: &[Operation<&Step>], violation: Violation<'_>) -> Vec<u32> {
+fn with_evidence(operations: &[Operation<&GrowOnlyStep>], violation: Violation<'_>) -> Vec<u32> {
     let needed: FxHashSet<u32> = violation
         .reads
         .iter()
@@ -148,8 +148,8 @@ fn with_evidence(operations: &[Operation<&Step>], violation: Violation<'_>) -> V
         .collect();
     let mut named: FxHashSet<u32> = violation.operations.into_iter().collect();
     named.extend(violation.reads.iter().map(|read| read.index));
-    let is_in = |operation: &&Operation<&Step>| match operation.step {
-        Step::Put(item) if needed.contains(item) => true,
+    let is_in = |operation: &&Operation<&GrowOnlyStep>| match operation.step {
+        GrowOnlyStep::Put(item) if needed.contains(item) => true,
         _ => named.contains(&operation.index),
     };
     operations
@@ -161,17 +161,18 @@ fn with_evidence(operations: &[Operation<&Step>], violation: Violation<'_>) -> V
 
 impl GrowOnly {
     /// The order of a list to which some item is appended more than once.
-    fn sweep<'a>(&'a self, operations: &[Operation<&'a Step>]) -> Result<Vec<u32>, Violation<'a>> {
+    fn sweep<'a>(&'a self, operations: &[Operation<&'a GrowOnlyStep>]) -> Result<Vec<u32>, Violation<'a>> {
         let reads = self.reads(operations)?;
         let longest = reads.last().map_or(&self.initial[..], |read| read.items);
-        let step = |step: &Step| match step {
-            Step::Put(item) => list_with_duplicates::Step::Append(*item),
-            Step::Read { items, .. } => list_with_duplicates::Step::Read(items.len()),
+        let step = |step: &GrowOnlyStep| match step {
+            GrowOnlyStep::Put(item) => list_with_duplicates::ListStep::Append(*item),
+            GrowOnlyStep::Read { items, .. } => list_with_duplicates::ListStep::Read(items.len()),
         };
-        let is_shown =
-            |operation: &&Operation<&Step>| !operation.is_pending() || matches!(operation.step, Step::Put(_));
+        let is_shown = |operation: &&Operation<&GrowOnlyStep>| {
+            !operation.is_pending() || matches!(operation.step, GrowOnlyStep::Put(_))
+        };
         let shown = operations.iter().filter(is_shown);
-        let steps: Vec<Operation<list_with_duplicates::Step>> = shown
+        let steps: Vec<Operation<list_with_duplicates::ListStep>> = shown
             .map(|operation| operation.with(step(operation.step)))
             .collect();
         match sweep::judge(Sequence::new(longest, self.initial.len()), &steps) {
@@ -184,7 +185,7 @@ impl GrowOnly {
         }
     }
 
-    fn order<'a>(&'a self, operations: &[Operation<&'a Step>]) -> Result<Vec<u32>, Violation<'a>> {
+    fn order<'a>(&'a self, operations: &[Operation<&'a GrowOnlyStep>]) -> Result<Vec<u32>, Violation<'a>> {
         let reads = self.reads(operations)?;
         let longest = reads.last().map_or(self.initial.len(), |read| read.items.len()) as u64;
         let places = self.places(&reads);
@@ -193,11 +194,11 @@ impl GrowOnly {
         for operation in operations {
             let levels = match operation.step {
                 _ if operation.is_pending() && !writers.contains(&operation.index) => continue,
-                Step::Read { items, .. } => {
+                GrowOnlyStep::Read { items, .. } => {
                     let level = 2 * items.len() as u64 + 1;
                     (level, level)
                 }
-                Step::Put(item) => {
+                GrowOnlyStep::Put(item) => {
                     let place = places.get(item).map_or(longest, |&(place, _)| place);
                     let level = 2 * place + 2;
                     // An addition that no read depends on may take effect at any later level.
@@ -222,12 +223,12 @@ impl GrowOnly {
                 reads: Vec::new(),
             };
             for index in [first, second] {
-                if let Step::Read { items, .. } = operations[index as usize].step {
+                if let GrowOnlyStep::Read { items, .. } = operations[index as usize].step {
                     violation.reads.push(ReadResult { index, items });
                 }
             }
             // The second operation has its low level only because some read holds its item, so that read is a part of the proof.
-            if let Step::Put(item) = operations[second as usize].step
+            if let GrowOnlyStep::Put(item) = operations[second as usize].step
                 && !violation.reads.iter().any(|read| read.items.contains(item))
                 && let Some(&(_, read)) = places.get(item)
             {
@@ -238,11 +239,14 @@ impl GrowOnly {
     }
 
     /// The distinct results of reads, sorted by length. It is a violation unless each is a part of the next.
-    fn reads<'a>(&self, operations: &[Operation<&'a Step>]) -> Result<Vec<ReadResult<'a>>, Violation<'a>> {
+    fn reads<'a>(
+        &self,
+        operations: &[Operation<&'a GrowOnlyStep>],
+    ) -> Result<Vec<ReadResult<'a>>, Violation<'a>> {
         let mut reads = Vec::new();
         let mut seen = FxHashSet::default();
         for operation in operations {
-            if let Step::Read { items, is_impossible } = operation.step
+            if let GrowOnlyStep::Read { items, is_impossible } = operation.step
                 && !operation.is_pending()
                 // Operations of one class share one step.
                 && seen.insert(std::ptr::from_ref(operation.step))
@@ -304,13 +308,13 @@ impl GrowOnly {
     /// The operations that put in the items that were read. Of several additions of one item to a set, it is the one that began first.
     fn writers<'a>(
         &self,
-        operations: &[Operation<&Step>],
+        operations: &[Operation<&GrowOnlyStep>],
         reads: &[ReadResult<'a>],
         places: &FxHashMap<u32, (u64, usize)>,
     ) -> Result<FxHashSet<u32>, Violation<'a>> {
         let mut first: FxHashMap<u32, u32> = FxHashMap::default();
         for operation in operations {
-            if let Step::Put(item) = operation.step {
+            if let GrowOnlyStep::Put(item) = operation.step {
                 first.entry(*item).or_insert(operation.index);
             }
         }

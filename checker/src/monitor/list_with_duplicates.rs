@@ -14,7 +14,7 @@ use super::sweep::{Operation, Order, Sweep, Violation};
 
 /// What an operation does.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Step {
+pub(super) enum ListStep {
     Append(u32),
     /// It found so many items.
     Read(usize),
@@ -73,30 +73,32 @@ impl<'a> Sequence<'a> {
 }
 
 impl Sweep for Sequence<'_> {
-    type Step = Step;
+    type Step = ListStep;
 
-    fn is_observer(step: Step) -> bool {
-        matches!(step, Step::Read(_))
+    fn is_observer(step: ListStep) -> bool {
+        matches!(step, ListStep::Read(_))
     }
 
-    fn begin(&mut self, operation: &Operation<Step>, order: &mut Order) {
+    fn begin(&mut self, operation: &Operation<ListStep>, order: &mut Order) {
         let index = operation.index;
         match operation.step {
-            Step::Append(item) => {
+            ListStep::Append(item) => {
                 let open = self.open.entry(item).or_default();
                 open.push(Reverse((operation.deadline, index)));
             }
-            Step::Read(length) if length > self.length => self.waiting.entry(length).or_default().push(index),
-            Step::Read(length) if length == self.length && !self.is_longer => order.push(index),
-            Step::Read(_) => {
+            ListStep::Read(length) if length > self.length => {
+                self.waiting.entry(length).or_default().push(index)
+            }
+            ListStep::Read(length) if length == self.length && !self.is_longer => order.push(index),
+            ListStep::Read(_) => {
                 self.late.insert(index);
             }
         }
     }
 
-    fn end(&mut self, operation: &Operation<Step>, order: &mut Order) -> Result<(), Violation> {
+    fn end(&mut self, operation: &Operation<ListStep>, order: &mut Order) -> Result<(), Violation> {
         match operation.step {
-            Step::Append(item) => {
+            ListStep::Append(item) => {
                 let first = self.open.get(&item).and_then(BinaryHeap::peek);
                 if first != Some(&Reverse((operation.deadline, operation.index))) {
                     return Ok(());
@@ -111,8 +113,8 @@ impl Sweep for Sequence<'_> {
                     }
                 }
             }
-            Step::Read(_) if self.late.remove(&operation.index) => Err(Violation),
-            Step::Read(length) => self.grow(length, order),
+            ListStep::Read(_) if self.late.remove(&operation.index) => Err(Violation),
+            ListStep::Read(length) => self.grow(length, order),
         }
     }
 }

@@ -19,7 +19,7 @@ use std::sync::Arc;
 use partita_history::Value;
 use rustc_hash::{FxHashMap, FxHashSet};
 
-use super::register::{INITIAL, NONE, Register, Step};
+use super::register::{INITIAL, NONE, Register, RegisterStep};
 use super::{Monitor, MonitorResult};
 use crate::models::tag_owners::Owners;
 use crate::models::tagged_register::{CAS, Held, READ, allows, condition, is_any, left, owners};
@@ -105,9 +105,9 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
     let steps = |(class, &own): (&OpClass, &u32)| {
         let Some(wanted) = condition(class) else {
             let step = if class.action == READ {
-                Step::Read(own)
+                RegisterStep::Read(own)
             } else {
-                Step::Write(own)
+                RegisterStep::Write(own)
             };
             return (step, step);
         };
@@ -116,9 +116,9 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
             Value::Null => (absent, true),
             any if is_any(any) => {
                 let step = if own == NONE {
-                    Step::Read(absent)
+                    RegisterStep::Read(absent)
                 } else {
-                    Step::Write(own)
+                    RegisterStep::Write(own)
                 };
                 return (step, step);
             }
@@ -129,15 +129,16 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
         };
         match own {
             // A refusal rules out each state with the tag, and so this one. A merged state may have had another tag at the time.
-            NONE if !is_merged[from as usize] => (Step::Differs(from), Step::Differs(from)),
-            NONE => (Step::Differs(nothing), Step::Differs(from)),
-            to if to == from => (Step::Write(to), Step::Write(to)),
-            to if is_certain => (Step::Swap { from, to }, Step::Swap { from, to }),
-            to if from == nothing => (Step::Write(to), Step::Write(to)),
-            to => (Step::Write(to), Step::Swap { from, to }),
+            NONE if !is_merged[from as usize] => (RegisterStep::Differs(from), RegisterStep::Differs(from)),
+            NONE => (RegisterStep::Differs(nothing), RegisterStep::Differs(from)),
+            to if to == from => (RegisterStep::Write(to), RegisterStep::Write(to)),
+            to if is_certain => (RegisterStep::Swap { from, to }, RegisterStep::Swap { from, to }),
+            to if from == nothing => (RegisterStep::Write(to), RegisterStep::Write(to)),
+            to => (RegisterStep::Write(to), RegisterStep::Swap { from, to }),
         }
     };
-    let (lenient, guessed): (Vec<Step>, Vec<Step>) = classes.iter().zip(&own).map(steps).unzip();
+    let (lenient, guessed): (Vec<RegisterStep>, Vec<RegisterStep>) =
+        classes.iter().zip(&own).map(steps).unzip();
     let register = |steps| Register {
         steps,
         values: nothing + 1,

@@ -17,7 +17,7 @@ use super::sweep::{Operation, Order, Sweep, Violation};
 
 /// What an operation does; true is on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum SwitchStep {
     /// It turned the switch to this.
     Turn(bool),
     /// It left the switch like this, whether or not it was so before.
@@ -26,11 +26,11 @@ pub(crate) enum Step {
     Saw(bool),
 }
 
-impl Step {
+impl SwitchStep {
     /// How the switch was after it.
     pub(crate) fn leaves(self) -> bool {
         match self {
-            Step::Turn(on) | Step::Ensure(on) | Step::Saw(on) => on,
+            SwitchStep::Turn(on) | SwitchStep::Ensure(on) | SwitchStep::Saw(on) => on,
         }
     }
 }
@@ -40,7 +40,7 @@ type Waiting = BinaryHeap<Reverse<(u32, u32)>>;
 
 /// Turns the switch only when an operation that ends demands it, and then by the operation that ends first.
 ///
-/// A [`Step::Ensure`] may have been a change or an observation. The sweep is exact for it only if nothing can turn the switch the
+/// A [`SwitchStep::Ensure`] may have been a change or an observation. The sweep is exact for it only if nothing can turn the switch the
 /// other way. Otherwise an order that it finds is still a linearization, but a violation may be a false alarm.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Switch {
@@ -108,30 +108,32 @@ impl Switch {
 }
 
 impl Sweep for Switch {
-    type Step = Step;
+    type Step = SwitchStep;
 
-    fn is_observer(step: Step) -> bool {
-        matches!(step, Step::Saw(_))
+    fn is_observer(step: SwitchStep) -> bool {
+        matches!(step, SwitchStep::Saw(_))
     }
 
-    fn begin(&mut self, operation: &Operation<Step>, order: &mut Order) {
+    fn begin(&mut self, operation: &Operation<SwitchStep>, order: &mut Order) {
         let to = usize::from(operation.step.leaves());
         let waits = Reverse((operation.deadline, operation.index));
         match operation.step {
-            Step::Turn(_) => self.turns[to].push(waits),
-            Step::Ensure(_) if operation.is_pending() => self.turns[to].push(waits),
-            Step::Ensure(on) | Step::Saw(on) if on == self.is_on => self.take_effect(operation.index, order),
-            Step::Ensure(_) => self.ensures[to].push(waits),
-            Step::Saw(_) => self.observers[to].push(operation.index),
+            SwitchStep::Turn(_) => self.turns[to].push(waits),
+            SwitchStep::Ensure(_) if operation.is_pending() => self.turns[to].push(waits),
+            SwitchStep::Ensure(on) | SwitchStep::Saw(on) if on == self.is_on => {
+                self.take_effect(operation.index, order)
+            }
+            SwitchStep::Ensure(_) => self.ensures[to].push(waits),
+            SwitchStep::Saw(_) => self.observers[to].push(operation.index),
         }
     }
 
-    fn end(&mut self, operation: &Operation<Step>, order: &mut Order) -> Result<(), Violation> {
+    fn end(&mut self, operation: &Operation<SwitchStep>, order: &mut Order) -> Result<(), Violation> {
         let (now, on) = (operation.deadline, operation.step.leaves());
         match operation.step {
-            Step::Ensure(_) | Step::Saw(_) if self.was(on, operation.invoked) => Ok(()),
-            Step::Ensure(_) | Step::Saw(_) => self.flip(now, order),
-            Step::Turn(_) => {
+            SwitchStep::Ensure(_) | SwitchStep::Saw(_) if self.was(on, operation.invoked) => Ok(()),
+            SwitchStep::Ensure(_) | SwitchStep::Saw(_) => self.flip(now, order),
+            SwitchStep::Turn(_) => {
                 // If it were still waiting it would be first in line, as no waiting operation ends earlier.
                 if self.turns[usize::from(on)].peek() != Some(&Reverse((now, operation.index))) {
                     return Ok(());

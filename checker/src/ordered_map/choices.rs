@@ -8,7 +8,7 @@ use rustc_hash::FxHashMap;
 
 use super::lists::List;
 use super::solver::{FALSE, Literal, Solver, TRUE};
-use super::steps::{Action, Durability, Step, StepId};
+use super::steps::{Action, Durability, MapStep, StepId};
 use super::table::{ABSENT, Table};
 use super::timeline::{Node, Timeline, Window};
 
@@ -36,7 +36,7 @@ pub(super) struct Role {
 }
 
 pub(super) struct Choices<'a, 'h> {
-    pub(super) steps: &'a [Step<'h>],
+    pub(super) steps: &'a [MapStep<'h>],
     pub(super) table: &'a Table<'h>,
     pub(super) solver: Solver,
     pub(super) roles: List<Role>,
@@ -47,7 +47,11 @@ pub(super) struct Choices<'a, 'h> {
 }
 
 impl<'a, 'h> Choices<'a, 'h> {
-    pub(super) fn of(steps: &'a [Step<'h>], table: &'a Table<'h>, durability: Durability) -> Choices<'a, 'h> {
+    pub(super) fn of(
+        steps: &'a [MapStep<'h>],
+        table: &'a Table<'h>,
+        durability: Durability,
+    ) -> Choices<'a, 'h> {
         let mut windows = List(Vec::from_iter(
             steps.iter().map(|it| [it.invoked, it.deadline - 1]),
         ));
@@ -130,7 +134,7 @@ impl<'a, 'h> Choices<'a, 'h> {
         }
     }
 
-    pub(super) fn step(&self, id: StepId) -> &'a Step<'h> {
+    pub(super) fn step(&self, id: StepId) -> &'a MapStep<'h> {
         &self.steps[id as usize]
     }
 
@@ -200,7 +204,7 @@ impl<'a, 'h> Choices<'a, 'h> {
 /// A cut comes after each sync before its crash, and after each write in the log that outlasts the crash.
 fn add_cuts(
     timeline: &mut Timeline<Literal>,
-    steps: &[Step<'_>],
+    steps: &[MapStep<'_>],
     roles: &List<Role>,
     durability: Durability,
 ) -> Vec<Crash> {

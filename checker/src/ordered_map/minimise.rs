@@ -13,7 +13,7 @@ use partita_history::OpId;
 use super::parts::{during, on_places, places};
 use super::search::{Found, search};
 use super::solver::Limits;
-use super::steps::{Action, Durability, Observation, Place, Span, Step};
+use super::steps::{Action, Durability, MapStep, Observation, Place, Span};
 use crate::interruption::{INTERVAL, Interruption};
 
 /// The budget of all searches together, in polls of the caller's stop: about a second.
@@ -39,15 +39,15 @@ pub(super) struct Core<'h> {
 }
 
 /// The work of preparing a search.
-fn size(steps: &[Step<'_>]) -> usize {
-    let seen = steps.iter().flat_map(Step::observations);
+fn size(steps: &[MapStep<'_>]) -> usize {
+    let seen = steps.iter().flat_map(MapStep::observations);
     steps.len() + seen.map(|it| 1 + it.entries.len() / 4).sum::<usize>()
 }
 
 /// The search has found that there is no order at the step `stuck`, and perhaps at some places.
 pub(super) fn minimise<'h>(
-    steps: &[Step<'h>],
-    (stuck, suspects): (&Step<'h>, &[Place<'h>]),
+    steps: &[MapStep<'h>],
+    (stuck, suspects): (&MapStep<'h>, &[Place<'h>]),
     durability: Durability,
     stop: &(dyn Fn() -> bool + Sync),
 ) -> Core<'h> {
@@ -57,7 +57,7 @@ pub(super) fn minimise<'h>(
     let is_over = || polls.fetch_add(if stop() { budget / 10 } else { 1 }, Ordering::Relaxed) >= budget;
     let interruption = Interruption::new(&is_over);
     let is_cut_short = Cell::new(false);
-    let fails = |candidate: &[Step<'h>]| {
+    let fails = |candidate: &[MapStep<'h>]| {
         let size = size(candidate);
         polls.fetch_add(size / INTERVAL, Ordering::Relaxed);
         let found = (interruption.before(size % INTERVAL))
@@ -87,7 +87,7 @@ pub(super) fn minimise<'h>(
     });
     steps.iter_mut().for_each(|it| split_observations(it, &places));
 
-    let sightings = steps.iter().flat_map(Step::observations).map(sighting);
+    let sightings = steps.iter().flat_map(MapStep::observations).map(sighting);
     let sightings = shrink(sightings.collect(), is_spent, |kept| {
         fails(&with_sightings(&steps, kept))
     });
@@ -107,12 +107,12 @@ fn sighting<'h>(it: &Observation<'h>) -> (OpId, Place<'h>) {
     (it.call, (it.span.space, it.span.from))
 }
 
-fn constrains(step: &Step<'_>) -> bool {
+fn constrains(step: &MapStep<'_>) -> bool {
     matches!(step.action, Action::Write(_) | Action::Sync)
 }
 
 /// Gives each place that a step has looked at an observation of its own.
-fn split_observations<'h>(step: &mut Step<'h>, places: &[Place<'h>]) {
+fn split_observations<'h>(step: &mut MapStep<'h>, places: &[Place<'h>]) {
     if let Action::Read(observations) = &mut step.action {
         let parts = observations.iter().flat_map(|seen| {
             places[seen.span.among(places)].iter().map(|&place| Observation {
@@ -125,7 +125,7 @@ fn split_observations<'h>(step: &mut Step<'h>, places: &[Place<'h>]) {
     }
 }
 
-fn with_sightings<'h>(steps: &[Step<'h>], kept: &[(OpId, Place<'h>)]) -> Vec<Step<'h>> {
+fn with_sightings<'h>(steps: &[MapStep<'h>], kept: &[(OpId, Place<'h>)]) -> Vec<MapStep<'h>> {
     let (kept, mut steps) = (BTreeSet::from_iter(kept), steps.to_vec());
     steps.retain_mut(|step| match &mut step.action {
         Action::Read(observations) => {
@@ -138,7 +138,7 @@ fn with_sightings<'h>(steps: &[Step<'h>], kept: &[(OpId, Place<'h>)]) -> Vec<Ste
 }
 
 /// `kept` is in ascending order.
-fn with_certain<'h>(steps: &[Step<'h>], kept: &[OpId]) -> Vec<Step<'h>> {
+fn with_certain<'h>(steps: &[MapStep<'h>], kept: &[OpId]) -> Vec<MapStep<'h>> {
     let mut steps = steps.to_vec();
     steps.retain_mut(|step| {
         step.is_certain &= !constrains(step) || kept.binary_search(&step.call).is_ok();

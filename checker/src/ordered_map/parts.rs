@@ -5,15 +5,15 @@ use std::ops::Range;
 
 use rustc_hash::FxHashSet;
 
-use super::steps::{Action, Change, Durability, Observation, Place, SPACES, Span, Step};
+use super::steps::{Action, Change, Durability, MapStep, Observation, Place, SPACES, Span};
 
 /// Those that ever have a value, in ascending order.
-pub(super) fn places<'h>(steps: &[Step<'h>]) -> Vec<Place<'h>> {
+pub(super) fn places<'h>(steps: &[MapStep<'h>]) -> Vec<Place<'h>> {
     let stored = steps
         .iter()
-        .flat_map(Step::changes)
+        .flat_map(MapStep::changes)
         .filter(|it| it.value.is_some());
-    let seen = steps.iter().flat_map(Step::observations);
+    let seen = steps.iter().flat_map(MapStep::observations);
     let seen = seen.flat_map(|it| it.entries.iter().map(|entry| (it.span.space, entry.0)));
     let (all, mut known) = (
         stored.map(|it| (it.span.space, it.span.from)).chain(seen),
@@ -26,16 +26,16 @@ pub(super) fn places<'h>(steps: &[Step<'h>]) -> Vec<Place<'h>> {
 
 /// The steps as far as they concern these places, which are in ascending order. No other place ever has a value then.
 pub(super) fn on_places<'h>(
-    steps: &[Step<'h>],
+    steps: &[MapStep<'h>],
     places: &[Place<'h>],
     durability: Durability,
-) -> Vec<Step<'h>> {
+) -> Vec<MapStep<'h>> {
     let kept = FxHashSet::from_iter(places.iter().copied());
     let matters = |span: Span<'h>| match span.is_one_key() {
         true => kept.contains(&(span.space, span.from)),
         false => !span.among(places).is_empty(),
     };
-    let narrowed = |step: &Step<'h>| {
+    let narrowed = |step: &MapStep<'h>| {
         let action = match &step.action {
             Action::Read(observations) => {
                 let parts = observations.iter().filter(|it| matters(it.span)).map(|seen| {
@@ -58,7 +58,7 @@ pub(super) fn on_places<'h>(
             }
             other => other.clone(),
         };
-        Some(Step {
+        Some(MapStep {
             action,
             is_partial: true,
             ..*step
@@ -91,12 +91,12 @@ pub(super) fn on_places<'h>(
 }
 
 /// The reads that begin within these positions. Of the earlier writes there remains what may explain them, and that is optional.
-pub(super) fn during<'h>(steps: &[Step<'h>], positions: Range<u32>) -> Vec<Step<'h>> {
+pub(super) fn during<'h>(steps: &[MapStep<'h>], positions: Range<u32>) -> Vec<MapStep<'h>> {
     let (earlier, later) = steps.split_at(steps.partition_point(|it| it.invoked < positions.start));
     let within = later.iter().take_while(|it| it.invoked < positions.end);
     let reads = within.filter(|it| !it.observations().is_empty());
     let end = reads.clone().map(|it| it.deadline).max().unwrap_or(0);
-    let entries = reads.flat_map(Step::observations).flat_map(|it| &it.entries);
+    let entries = reads.flat_map(MapStep::observations).flat_map(|it| &it.entries);
     let seen = FxHashSet::from_iter(entries.map(|it| it.1));
     let is_seen = |it: &Change<'h>| {
         it.value
@@ -111,7 +111,7 @@ pub(super) fn during<'h>(steps: &[Step<'h>], positions: Range<u32>) -> Vec<Step<
             first = first.min(step.invoked);
         }
     }
-    let of_earlier = |step: &Step<'h>| {
+    let of_earlier = |step: &MapStep<'h>| {
         let may_remove = |span: Span<'h>| {
             let mut within = stored
                 .range((span.space, span.from)..)
@@ -121,7 +121,7 @@ pub(super) fn during<'h>(steps: &[Step<'h>], positions: Range<u32>) -> Vec<Step<
         let matters = |it: &Change<'h>| is_seen(it) || it.value.is_none() && may_remove(it.span);
         match Vec::from_iter(step.changes().iter().copied().filter(matters)) {
             none if none.is_empty() => step.is_crash().then(|| step.clone()),
-            some => Some(Step {
+            some => Some(MapStep {
                 action: Action::Write(some),
                 is_certain: false,
                 ..*step
@@ -130,7 +130,7 @@ pub(super) fn during<'h>(steps: &[Step<'h>], positions: Range<u32>) -> Vec<Step<
     };
     let later = later.iter().take_while(|it| it.invoked < end);
     let later = later.filter(|it| it.invoked < positions.end || it.observations().is_empty());
-    let later = later.map(|it| Step {
+    let later = later.map(|it| MapStep {
         is_partial: true,
         ..it.clone()
     });

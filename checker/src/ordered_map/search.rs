@@ -13,7 +13,7 @@ use super::parts;
 use super::replay::{Objection, Replay};
 use super::rules::{Rules, order_twins};
 use super::solver::{Halt, Limits};
-use super::steps::{Durability, Place, Step, StepId};
+use super::steps::{Durability, MapStep, Place, StepId};
 use super::table::Table;
 use crate::input_error::InputError;
 use crate::interruption::Interruption;
@@ -36,7 +36,7 @@ pub(super) enum Found<'h> {
 
 /// As [`search`]. If that stalls, each key is searched alone before it goes on, so that no violation of one key is hidden.
 pub(super) fn decide<'h>(
-    steps: &[Step<'h>],
+    steps: &[MapStep<'h>],
     durability: Durability,
     limits: Limits,
     interruption: &Interruption<'_>,
@@ -58,7 +58,7 @@ pub(super) fn decide<'h>(
 
 /// A place that has no order by itself, with the beginning of the step at which that showed. Halving spares a pass for each place.
 fn search_each<'h>(
-    steps: &[Step<'h>],
+    steps: &[MapStep<'h>],
     places: &[Place<'h>],
     durability: Durability,
     limits: Limits,
@@ -84,7 +84,7 @@ fn search_each<'h>(
 
 /// The dead ends of the limits count anew whenever the replay gets further.
 pub(super) fn search<'h>(
-    steps: &[Step<'h>],
+    steps: &[MapStep<'h>],
     durability: Durability,
     limits: Limits,
     interruption: &Interruption<'_>,

@@ -124,7 +124,7 @@ pub(super) enum Action<'h> {
 
 /// What takes effect at one moment between two positions of the history.
 #[derive(Clone, Debug)]
-pub(super) struct Step<'h> {
+pub(super) struct MapStep<'h> {
     pub(super) call: OpId,
     pub(super) action: Action<'h>,
     pub(super) invoked: u32,
@@ -140,7 +140,7 @@ pub(super) struct Step<'h> {
 
 pub(super) const NEVER: u32 = u32::MAX;
 
-impl<'h> Step<'h> {
+impl<'h> MapStep<'h> {
     pub(super) fn changes(&self) -> &[Change<'h>] {
         match &self.action {
             Action::Write(changes) => changes,
@@ -191,9 +191,9 @@ pub(super) enum Flaw<'h> {
 #[derive(Default)]
 pub(super) struct TestCase<'h> {
     /// In the order of their invocations.
-    pub(super) steps: Vec<Step<'h>>,
+    pub(super) steps: Vec<MapStep<'h>>,
     /// The writes that certainly had no effect. They only explain what was read.
-    pub(super) failed: Vec<Step<'h>>,
+    pub(super) failed: Vec<MapStep<'h>>,
     pub(super) flaw: Option<Flaw<'h>>,
     /// The functions that may bypass the log.
     bypassing: FxHashSet<&'static str>,
@@ -240,7 +240,7 @@ pub(super) fn of<'h>(
         .iter()
         .any(|&id| matches!(history.row(id).f(), "spaces" | "drop-space"))
     {
-        let may_sync = |step: &Step<'_>| durability == Durability::Acknowledged && !step.may_bypass_log;
+        let may_sync = |step: &MapStep<'_>| durability == Durability::Acknowledged && !step.may_bypass_log;
         test_case
             .steps
             .retain(|step| may_sync(step) || history.row(step.call).f() != "create-space");
@@ -252,7 +252,7 @@ pub(super) fn of<'h>(
 impl<'h> TestCase<'h> {
     /// How many results could have been wrong. A list of spaces can't be, if no call creates one.
     pub(super) fn observed(&self) -> usize {
-        let observations = self.steps.iter().flat_map(Step::observations);
+        let observations = self.steps.iter().flat_map(MapStep::observations);
         observations
             .filter(|it| it.span.space != SPACES || !self.created.is_empty())
             .count()
@@ -310,7 +310,7 @@ impl<'h> TestCase<'h> {
             Outcome::Fail => &mut self.failed,
             _ => &mut self.steps,
         };
-        steps.push(Step {
+        steps.push(MapStep {
             call: id,
             action,
             invoked: call.invoked.position,
@@ -384,7 +384,8 @@ impl<'h> TestCase<'h> {
 
     /// Once its client has given up, and the process that may have had the request is gone, only the recovery can finish a call.
     fn end_unknown_calls_at_restarts(&mut self, history: &History) {
-        let is_restart = |step: &&Step<'_>| step.is_certain && matches!(step.action, Action::Restart { .. });
+        let is_restart =
+            |step: &&MapStep<'_>| step.is_certain && matches!(step.action, Action::Restart { .. });
         let restarts = self.steps.iter().filter(is_restart);
         let mut restarts = Vec::from_iter(restarts.map(|step| (step.invoked, step.deadline)));
         // Each gets the earliest end of those that began with it or later.

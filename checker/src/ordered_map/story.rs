@@ -10,7 +10,7 @@ use partita_history::{History, OpId, Outcome, Value};
 
 use super::claim::{Claim, Entry, Instead, Story};
 use super::minimise::{Core, minimise};
-use super::steps::{Action, Durability, Flaw, NEVER, Observation, Place, SPACES, Step, StepId, TestCase};
+use super::steps::{Action, Durability, Flaw, MapStep, NEVER, Observation, Place, SPACES, StepId, TestCase};
 use crate::verdict::AnomalyKind as Kind;
 
 /// At so many places a reason is looked for. Each costs some passes over the steps, so a long history gets fewer.
@@ -31,12 +31,12 @@ pub(super) struct Teller<'a, 'h> {
 /// What a read returned for one place.
 #[derive(Clone, Copy)]
 struct Sighting<'a, 'h> {
-    read: &'a Step<'h>,
+    read: &'a MapStep<'h>,
     observation: &'a Observation<'h>,
     place: Place<'h>,
     got: Option<&'h Value>,
     /// The write that leaves just that and may take effect last, of those that began before the read ended.
-    source: Option<&'a Step<'h>>,
+    source: Option<&'a MapStep<'h>>,
 }
 
 impl<'h> Sighting<'_, 'h> {
@@ -53,11 +53,11 @@ impl<'h> Sighting<'_, 'h> {
     }
 
     /// Whether a step began when nothing could bring about what was read any more.
-    fn is_superseded_by(&self, step: &Step<'_>) -> bool {
+    fn is_superseded_by(&self, step: &MapStep<'_>) -> bool {
         self.source.is_none_or(|source| source.deadline < step.invoked)
     }
 
-    fn is_missing(&self, write: &Step<'_>) -> bool {
+    fn is_missing(&self, write: &MapStep<'_>) -> bool {
         write.leaves(self.place).is_some_and(|left| left != self.got) && self.is_superseded_by(write)
     }
 
@@ -82,7 +82,7 @@ impl<'h> Sighting<'_, 'h> {
 type Reason<'h> = (Kind, Vec<Claim<'h>>);
 
 impl<'a, 'h> Teller<'a, 'h> {
-    fn steps(&self) -> std::slice::Iter<'a, Step<'h>> {
+    fn steps(&self) -> std::slice::Iter<'a, MapStep<'h>> {
         self.test_case.steps.iter()
     }
 
@@ -132,7 +132,7 @@ impl<'a, 'h> Teller<'a, 'h> {
         let mut sightings = Vec::from_iter(suspects.take(most));
         // What is wrong may be the other keys of a write that the read has.
         let others = sightings.iter().flat_map(|it| {
-            let places = it.source.into_iter().flat_map(Step::changes);
+            let places = it.source.into_iter().flat_map(MapStep::changes);
             let places = places.map(|change| (change.span.space, change.span.from));
             let places = places.filter(|&place| !place.1.is_null() && it.observation.span.has(place));
             places.map(|place| self.sighting(it.read, it.observation, place))
@@ -201,8 +201,8 @@ impl<'a, 'h> Teller<'a, 'h> {
     }
 
     /// By their calls.
-    fn reads(&self) -> BTreeMap<OpId, (&'a Step<'h>, &'a Observation<'h>)> {
-        let of = |step: &'a Step<'h>| {
+    fn reads(&self) -> BTreeMap<OpId, (&'a MapStep<'h>, &'a Observation<'h>)> {
+        let of = |step: &'a MapStep<'h>| {
             step.observations()
                 .iter()
                 .map(move |seen| (seen.call, (step, seen)))
@@ -211,14 +211,14 @@ impl<'a, 'h> Teller<'a, 'h> {
     }
 
     /// The call at whose end a read had taken effect, or a snapshot had been taken.
-    fn ended_by(&self, read: &Step<'h>) -> OpId {
+    fn ended_by(&self, read: &MapStep<'h>) -> OpId {
         let mut calls = read.observations().iter().map(|it| it.call);
         (calls.find(|&it| self.history.row(it).deadline() == Some(read.deadline))).unwrap_or(read.call)
     }
 
     fn sighting(
         &self,
-        read: &'a Step<'h>,
+        read: &'a MapStep<'h>,
         observation: &'a Observation<'h>,
         place: Place<'h>,
     ) -> Sighting<'a, 'h> {
@@ -238,8 +238,8 @@ impl<'a, 'h> Teller<'a, 'h> {
     fn other(
         &self,
         it: &Sighting<'a, 'h>,
-        step: &'a Step<'h>,
-    ) -> Option<(&'a Step<'h>, &'a Observation<'h>)> {
+        step: &'a MapStep<'h>,
+    ) -> Option<(&'a MapStep<'h>, &'a Observation<'h>)> {
         let mut observations = step.observations().iter();
         let other = observations.find(|seen| seen.at(it.place).is_some_and(|seen| seen != it.got))?;
         Some((step, other))
@@ -263,7 +263,7 @@ impl<'a, 'h> Teller<'a, 'h> {
         if it.got.is_none() || it.source.is_some() {
             return None;
         }
-        let wrote = |step: &&Step<'h>| step.leaves(it.place) == Some(it.got);
+        let wrote = |step: &&MapStep<'h>| step.leaves(it.place) == Some(it.got);
         let failed = self
             .test_case
             .failed
@@ -304,7 +304,7 @@ impl<'a, 'h> Teller<'a, 'h> {
 
     /// A write or a read had shown something newer before the read began.
     fn superseded(&self, it: &Sighting<'a, 'h>) -> Option<Reason<'h>> {
-        let is_between = |step: &&Step<'h>| {
+        let is_between = |step: &&MapStep<'h>| {
             step.is_certain && it.is_superseded_by(step) && step.deadline < it.read.invoked
         };
         let between = || self.steps().rev().filter(is_between);
@@ -372,7 +372,7 @@ impl<'a, 'h> Teller<'a, 'h> {
     fn never_again(
         &self,
         it: &Sighting<'a, 'h>,
-        write: &Step<'h>,
+        write: &MapStep<'h>,
         value: &'h Value,
     ) -> Option<Option<Claim<'h>>> {
         let node = |id| self.history.row(id).node();
@@ -400,7 +400,7 @@ impl<'a, 'h> Teller<'a, 'h> {
 
     /// The calls after `last` that must leave the place alone, and may not have: those that must change nothing, and removals of
     /// other keys.
-    fn bystanders(&self, it: &Sighting<'a, 'h>, last: &Step<'h>) -> Option<Claim<'h>> {
+    fn bystanders(&self, it: &Sighting<'a, 'h>, last: &MapStep<'h>) -> Option<Claim<'h>> {
         let rows = self.calls.iter().map(|&id| self.history.row(id));
         let between = rows.filter(|row| (last.deadline..it.read.invoked).contains(&row.invoked().position));
         let (space, key) = it.place;
@@ -428,7 +428,13 @@ impl<'a, 'h> Teller<'a, 'h> {
     }
 
     /// The restarts from a position on. One is recorded with the first answer after it, which may be that of the read.
-    fn restarted(&self, after: &Step<'h>, from: u32, until: &Step<'h>, read: OpId) -> Option<Claim<'h>> {
+    fn restarted(
+        &self,
+        after: &MapStep<'h>,
+        from: u32,
+        until: &MapStep<'h>,
+        read: OpId,
+    ) -> Option<Claim<'h>> {
         let restarts = self
             .steps()
             .filter(|it| matches!(it.action, Action::Restart { .. }) && it.is_certain);
@@ -444,10 +450,10 @@ impl<'a, 'h> Teller<'a, 'h> {
     }
 
     /// `None` if a crash may have undone `step` before the read. Otherwise the sync that rules that out, if one is needed.
-    fn protection(&self, step: &Step<'h>, it: &Sighting<'a, 'h>) -> Option<Option<&'a Step<'h>>> {
+    fn protection(&self, step: &MapStep<'h>, it: &Sighting<'a, 'h>) -> Option<Option<&'a MapStep<'h>>> {
         // A write that had nothing to do need not have synced the one that did it.
         let is_durable = step.leaves(it.place).is_some_and(|left| {
-            let did_it = |other: &Step<'h>| {
+            let did_it = |other: &MapStep<'h>| {
                 !other.is_certain && other.invoked < step.deadline && other.leaves(it.place) == Some(left)
             };
             self.durability == Durability::Acknowledged
@@ -457,14 +463,14 @@ impl<'a, 'h> Teller<'a, 'h> {
         let Some(crash) = crash.filter(|_| !is_durable) else {
             return Some(None);
         };
-        let is_sync = |it: &&Step<'h>| {
+        let is_sync = |it: &&MapStep<'h>| {
             it.action == Action::Sync && it.invoked > step.deadline && it.deadline < crash.invoked
         };
         self.steps().find(is_sync).map(Some)
     }
 
     /// The crashes between two positions that may undo writes, the earliest first.
-    fn crashes(&self, from: u32, to: u32) -> impl Iterator<Item = &'a Step<'h>> {
+    fn crashes(&self, from: u32, to: u32) -> impl Iterator<Item = &'a MapStep<'h>> {
         let may_undo = self.durability != Durability::Full;
         let steps = self.steps().take_while(move |it| it.invoked < to);
         steps.filter(move |it| may_undo && it.is_crash() && it.deadline > from)
@@ -474,8 +480,9 @@ impl<'a, 'h> Teller<'a, 'h> {
     fn gap(&self, it: &Sighting<'a, 'h>) -> Option<Reason<'h>> {
         let missed = self.steps().find(|step| step.is_certain && it.is_missing(step))?;
         let crash = self.crashes(missed.invoked, it.read.deadline).next();
-        let is_logged =
-            |step: &Step<'h>| crash.is_none_or(|crash| step.deadline < crash.invoked && !step.may_bypass_log);
+        let is_logged = |step: &MapStep<'h>| {
+            crash.is_none_or(|crash| step.deadline < crash.invoked && !step.may_bypass_log)
+        };
         let mut later = self
             .steps()
             .filter(|step| step.invoked > missed.deadline && is_logged(step));
@@ -494,7 +501,7 @@ impl<'a, 'h> Teller<'a, 'h> {
     }
 
     /// An entry in the result that proves that this write has taken effect.
-    fn shown_by(&self, it: &Sighting<'a, 'h>, write: &Step<'h>) -> Option<Claim<'h>> {
+    fn shown_by(&self, it: &Sighting<'a, 'h>, write: &MapStep<'h>) -> Option<Claim<'h>> {
         write.changes().iter().find_map(|change| {
             let (place, value) = ((change.span.space, change.span.from), change.value?);
             let writers = self
@@ -510,7 +517,7 @@ impl<'a, 'h> Teller<'a, 'h> {
         })
     }
 
-    fn no_order(&self, stuck: &'a Step<'h>, core: Core<'h>) -> Story<'h> {
+    fn no_order(&self, stuck: &'a MapStep<'h>, core: Core<'h>) -> Story<'h> {
         let reads = self.reads();
         let mut places: BTreeMap<OpId, Vec<Place<'h>>> = BTreeMap::new();
         for &(read, place) in &core.sightings {

@@ -6,7 +6,7 @@ use partita_history::Value;
 use rustc_hash::FxHashMap;
 
 use super::lists::{List, Lists, NONE};
-use super::steps::{Place, Span, Step, StepId};
+use super::steps::{MapStep, Place, Span, StepId};
 
 /// The rank of a place among those that are written.
 pub(super) type Key = u32;
@@ -42,10 +42,10 @@ pub(super) struct Table<'h> {
 impl<'h> Table<'h> {
     /// # Errors
     /// A read, and a place at which it has a value that no step stores there.
-    pub(super) fn of(steps: &[Step<'h>]) -> Result<Table<'h>, (StepId, Place<'h>)> {
+    pub(super) fn of(steps: &[MapStep<'h>]) -> Result<Table<'h>, (StepId, Place<'h>)> {
         let mut table = Table::default();
         let (mut numbers, mut places) = (FxHashMap::default(), List::default());
-        let spans = steps.iter().flat_map(Step::changes).map(|it| it.span);
+        let spans = steps.iter().flat_map(MapStep::changes).map(|it| it.span);
         let written = Vec::from_iter(spans.filter(Span::is_one_key).map(|span| {
             let place = (span.space, span.from);
             *numbers

@@ -9,7 +9,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 
 use super::anomalies::{Anomalies, Focus, Kind};
 use super::claim::{Claim, Event, Member, Writer};
-use super::index::{Entry, Index, Key, Lease, NEVER, Request, Revision, Source, Step};
+use super::index::{Entry, Index, Key, Lease, NEVER, Request, RequestStep, Revision, Source};
 use super::real_time::HighWater;
 
 pub(super) type ChangeId = usize;
@@ -189,7 +189,7 @@ impl<'a> ChangeLog<'a> {
     fn add_writers(&mut self, number: usize, request: &Request) {
         for branch in 0..2 {
             for step in self.index.branch(request, branch) {
-                let Step::Put { key, value, .. } = *step else {
+                let RequestStep::Put { key, value, .. } = *step else {
                     continue;
                 };
                 let writers = self.writers.entry((key, value)).or_default();
@@ -245,7 +245,7 @@ impl<'a> ChangeLog<'a> {
         }
         for branch in 0..2 {
             for step in index.branch(&index.requests[number], branch) {
-                let Step::Put { key, value, lease } = *step else {
+                let RequestStep::Put { key, value, lease } = *step else {
                     continue;
                 };
                 let writers = self.writers.entry((key, value)).or_default();
@@ -467,7 +467,7 @@ impl<'a> ChangeLog<'a> {
         let mut older: FxHashSet<Lease<'a>> = revoked.map(|it| it.1).collect();
         for (request, placed) in index.requests.iter().zip(&self.placed) {
             for step in index.possible_steps(request) {
-                if let Step::Put { lease, .. } = *step
+                if let RequestStep::Put { lease, .. } = *step
                     && lease != 0
                     && leases.insert(lease)
                 {

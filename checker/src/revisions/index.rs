@@ -82,7 +82,7 @@ impl Read {
     }
 }
 
-pub(super) enum Step<'h> {
+pub(super) enum RequestStep<'h> {
     Put {
         key: Key,
         value: &'h Value,
@@ -158,7 +158,7 @@ pub(super) struct Index<'h> {
     numbers: FxHashMap<KeyName<'h>, Key>,
     /// In the order of invocation.
     pub(super) requests: Vec<Request>,
-    pub(super) steps: Vec<Step<'h>>,
+    pub(super) steps: Vec<RequestStep<'h>>,
     pub(super) conditions: Vec<Condition>,
     pub(super) entries: Vec<Entry<'h>>,
     pub(super) watches: Vec<Watch<'h>>,
@@ -181,12 +181,12 @@ pub(super) struct Index<'h> {
 }
 
 impl<'h> Index<'h> {
-    pub(super) fn branch(&self, request: &Request, branch: usize) -> &[Step<'h>] {
+    pub(super) fn branch(&self, request: &Request, branch: usize) -> &[RequestStep<'h>] {
         &self.steps[request.branches[branch].clone()]
     }
 
     /// The steps that may have run.
-    pub(super) fn possible_steps(&self, request: &Request) -> impl Iterator<Item = &Step<'h>> {
+    pub(super) fn possible_steps(&self, request: &Request) -> impl Iterator<Item = &RequestStep<'h>> {
         request
             .possible()
             .flat_map(move |branch| self.branch(request, branch))
@@ -197,7 +197,7 @@ impl<'h> Index<'h> {
         request.wrote != Some(false)
             && self
                 .possible_steps(request)
-                .any(|it| !matches!(it, Step::Range(_)))
+                .any(|it| !matches!(it, RequestStep::Range(_)))
     }
 
     /// The lease that a key has with this id; 0 stands for none.
@@ -270,8 +270,8 @@ impl<'h> Index<'h> {
         let renumber_both = |it: &mut Selection| it.end.iter_mut().chain([&mut it.key]).for_each(renumber);
         for step in &mut self.steps {
             match step {
-                Step::Put { key, .. } => renumber(key),
-                Step::Delete { selection, .. } | Step::Range(Read { selection, .. }) => {
+                RequestStep::Put { key, .. } => renumber(key),
+                RequestStep::Delete { selection, .. } | RequestStep::Range(Read { selection, .. }) => {
                     renumber_both(selection)
                 }
             }

@@ -6,7 +6,7 @@ use rustc_hash::FxHashMap;
 use super::anomalies::{Anomalies, Focus, Kind};
 use super::change_log::ChangeLog;
 use super::claim::Claim;
-use super::index::{Index, Lease, Revision, Step};
+use super::index::{Index, Lease, RequestStep, Revision};
 
 /// For each lease that has keys or is revoked, whether it has only one life: once that has ended, it is gone for good. A lease
 /// that is used before its grant is acknowledged may also have a life from before the history.
@@ -17,7 +17,7 @@ pub(super) fn has_one_life<'a>(
 ) -> FxHashMap<Lease<'a>, bool> {
     let puts = index.requests.iter().flat_map(|request| {
         index.possible_steps(request).filter_map(|step| match *step {
-            Step::Put { key, lease, .. } => Some((index.lease(key, lease)?, request.op)),
+            RequestStep::Put { key, lease, .. } => Some((index.lease(key, lease)?, request.op)),
             _ => None,
         })
     });
@@ -65,7 +65,7 @@ pub(super) fn check_puts(
         };
         let revision = placed.map(|it| it.revision);
         for step in index.branch(request, branch) {
-            if let Step::Put { key, lease: id, .. } = *step
+            if let RequestStep::Put { key, lease: id, .. } = *step
                 && let Some(lease) = index.lease(key, id)
                 && let Some(revocation) = revoked_before(lease, request.op, revision)
             {

@@ -6,7 +6,7 @@ use partita_history::{History, OpId, Operation, Outcome, Value};
 
 use super::demux_watch_responses::Streams;
 use super::fields::{Parsed, asked_revision, flag, integer, list, map, revision};
-use super::index::{Condition, Grant, Index, Key, NEVER, Read, Request, Revision, Source, Step};
+use super::index::{Condition, Grant, Index, Key, NEVER, Read, Request, RequestStep, Revision, Source};
 use crate::input_error::InputError;
 use crate::interruption::Interruption;
 
@@ -74,9 +74,9 @@ impl<'h> Index<'h> {
         }
         let wrote = taken.and_then(|taken| {
             let wrote = self.steps[branches[taken].clone()].iter().map(|step| match step {
-                Step::Put { .. } => Some(true),
-                Step::Delete { deleted, .. } => deleted.map(|count| count > 0),
-                Step::Range(_) => Some(false),
+                RequestStep::Put { .. } => Some(true),
+                RequestStep::Delete { deleted, .. } => deleted.map(|count| count > 0),
+                RequestStep::Range(_) => Some(false),
             });
             wrote
                 .max_by_key(|it| (*it == Some(true), it.is_none()))
@@ -96,7 +96,7 @@ impl<'h> Index<'h> {
         });
         // Which of a transaction's reads was refused is not known.
         let asked = self.steps[first_step..].iter().filter_map(|step| match step {
-            Step::Range(read) => read.revision,
+            RequestStep::Range(read) => read.revision,
             _ => None,
         });
         if let Some((lowest, highest)) = asked.clone().min().zip(asked.max()) {
@@ -163,12 +163,12 @@ impl<'h> Index<'h> {
     ) -> Parsed<()> {
         let selection = self.selection(namespace, input)?;
         let step = match f {
-            "put" => Step::Put {
+            "put" => RequestStep::Put {
                 key: selection.key,
                 value: input.member("value"),
                 lease: integer(input, "lease")?.unwrap_or(0),
             },
-            "delete" => Step::Delete {
+            "delete" => RequestStep::Delete {
                 selection,
                 deleted: integer(result, "deleted")?,
             },
@@ -177,7 +177,7 @@ impl<'h> Index<'h> {
                 for entry in entries.unwrap_or_default() {
                     self.entry(id, namespace, Source::Read, entry)?;
                 }
-                Step::Range(Read {
+                RequestStep::Range(Read {
                     selection,
                     revision: asked_revision(input)?,
                     limit: integer(input, "limit")?.filter(|&it| it > 0),
@@ -232,18 +232,18 @@ fn result_of<'h>(op: &Operation<'h>) -> Parsed<&'h Value> {
     }
 }
 
-fn changes_a_key_twice(steps: &[Step<'_>]) -> bool {
+fn changes_a_key_twice(steps: &[RequestStep<'_>]) -> bool {
     if steps.len() < 2 {
         return false;
     }
-    let put = |step: &Step<'_>| match *step {
-        Step::Put { key, .. } => Some(key),
+    let put = |step: &RequestStep<'_>| match *step {
+        RequestStep::Put { key, .. } => Some(key),
         _ => None,
     };
     let mut puts: Vec<Key> = steps.iter().filter_map(put).collect();
     puts.sort_unstable();
-    let deletes_a_put = |step: &Step<'_>| match *step {
-        Step::Delete { selection, deleted } if deleted != Some(0) => {
+    let deletes_a_put = |step: &RequestStep<'_>| match *step {
+        RequestStep::Delete { selection, deleted } if deleted != Some(0) => {
             let next = puts.get(puts.partition_point(|&it| it < selection.key));
             next.is_some_and(|key| selection.keys().contains(key))
         }

@@ -4,7 +4,7 @@ use partita_history::{History, OpId, Outcome};
 
 use super::anomalies::{Anomalies, Focus, Kind};
 use super::claim::Claim;
-use super::index::{Index, NEVER, ObservedRevision, Revision, Step};
+use super::index::{Index, NEVER, ObservedRevision, RequestStep, Revision};
 
 /// The highest revision that any operation had returned, at each position of the history.
 pub(super) struct HighWater(Vec<(u32, ObservedRevision)>);
@@ -51,7 +51,7 @@ pub(super) fn check(
             );
         }
         for step in request.taken.map_or(&[][..], |it| index.branch(request, it)) {
-            let Step::Range(read) = step else { continue };
+            let RequestStep::Range(read) = step else { continue };
             let Some(asked) = read.revision else { continue };
             if let Some(revision) = request.revision.filter(|&it| it < asked) {
                 anomalies.add(Kind::FromTheFuture, Focus::on(asked, None), || Claim::ReadAhead {

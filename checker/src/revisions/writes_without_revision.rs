@@ -8,7 +8,7 @@ use rustc_hash::FxHashSet;
 use super::anomalies::{Anomalies, Focus, Kind};
 use super::change_log::{Change, ChangeLog};
 use super::claim::Claim;
-use super::index::{Index, Key, ObservedRevision, Request, Revision, Step};
+use super::index::{Index, Key, ObservedRevision, Request, RequestStep, Revision};
 use super::real_time::HighWater;
 
 /// With more delete events than this around a delete, one of them is taken to be its own. It keeps the time near-linear.
@@ -106,12 +106,12 @@ pub(super) fn unseen<'a>(history: &History, index: &'a Index<'a>, log: &ChangeLo
     for request in requests {
         for step in index.possible_steps(request) {
             let (keys, is_delete) = match *step {
-                Step::Put { key, value, .. }
+                RequestStep::Put { key, value, .. }
                     if !log.was_seen(key, value) && !without_value.contains(&key) =>
                 {
                     (key..key + 1, false)
                 }
-                Step::Delete {
+                RequestStep::Delete {
                     selection,
                     deleted: Some(1..),
                 } if !has_delete_event(request, selection.keys()) => (selection.keys(), true),

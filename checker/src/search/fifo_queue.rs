@@ -233,7 +233,7 @@ impl Operation {
 }
 
 /// What led to a configuration that was visited.
-struct Step {
+struct SearchStep {
     /// The step before; none for the first.
     before: Option<u32>,
     events: Vec<Event>,
@@ -262,10 +262,10 @@ pub(crate) fn search(
         ..Configuration::default()
     };
     let mut seen: GrowingMap<Configuration, ()> = GrowingMap::new();
-    let (mut visited, mut frontier) = (Vec::<Step>::new(), Frontier::new(UNKNOWN_COST));
+    let (mut visited, mut frontier) = (Vec::<SearchStep>::new(), Frontier::new(UNKNOWN_COST));
     let (mut steps, mut furthest, mut usages) = (0, 0, Usages::new());
     if let Some((start, events)) = queue.settle(start, Vec::new()) {
-        frontier.push(0, false, (start, Step { before: None, events }));
+        frontier.push(0, false, (start, SearchStep { before: None, events }));
     }
     let level = |furthest: u32| {
         let level = layout.levels.partition_point(|level| level.position < furthest);
@@ -274,7 +274,7 @@ pub(crate) fn search(
     while let Some((depth, (configuration, step))) = frontier.pop() {
         furthest = furthest.max(queue.reached(&configuration));
         if queue.outs.is_over(configuration.outs) {
-            let before = |step: &&Step| Some(&visited[step.before? as usize]);
+            let before = |step: &&SearchStep| Some(&visited[step.before? as usize]);
             let path = Vec::from_iter(std::iter::successors(Some(&step), before));
             let order = queue.order(path.iter().rev().flat_map(|step| &step.events), &configuration);
             return Some((SearchResult::Linearizable(Some(order)), seen.len() as u64));
@@ -283,7 +283,7 @@ pub(crate) fn search(
         seen.get_or_default(configuration);
         // While a vector grows, it holds both its old buffer and one of twice the size.
         let bytes = || {
-            let each = 3 * size_of::<Step>() + 4 * size_of::<Event>();
+            let each = 3 * size_of::<SearchStep>() + 4 * size_of::<Event>();
             seen.bytes() + usages.bytes() + (visited.len() * each + 3 * frontier.bytes()) as u64
         };
         if budget.is_spent(steps, seen.len() as u64, bytes) {
@@ -296,7 +296,7 @@ pub(crate) fn search(
             for (next, events) in queue.next(&configuration, &mut usages).into_iter().rev() {
                 let is_unknown = |event: &Event| ops.entries[event.entry as usize].deadline.is_none();
                 let (depth, uses_unknown) = (depth + events.len() as i64, events.iter().any(is_unknown));
-                frontier.push(depth, uses_unknown, (next, Step { before, events }));
+                frontier.push(depth, uses_unknown, (next, SearchStep { before, events }));
             }
         }
     }

@@ -13,7 +13,7 @@
 use super::history_layout::Layout;
 use super::{Budget, SearchResult, Strategy};
 use crate::monitor::MonitorResult;
-use crate::monitor::register::{self, BEGINNING, INITIAL, NEVER, Operation, Step, Time};
+use crate::monitor::register::{self, BEGINNING, INITIAL, NEVER, Operation, RegisterStep, Time};
 use crate::subhistory::Subhistory;
 
 /// With fewer open operations the depth-first search is as good.
@@ -118,10 +118,10 @@ impl Guess {
             let given = steps[entry.class as usize];
             // Until a source is chosen, the operation's own version is a placeholder for it.
             let step = match given {
-                Step::Read(_) => Step::Read(to),
-                Step::Write(_) => Step::Write(to),
-                Step::Swap { .. } => Step::Swap { from: to, to },
-                Step::Differs(_) | Step::Never => return None,
+                RegisterStep::Read(_) => RegisterStep::Read(to),
+                RegisterStep::Write(_) => RegisterStep::Write(to),
+                RegisterStep::Swap { .. } => RegisterStep::Swap { from: to, to },
+                RegisterStep::Differs(_) | RegisterStep::Never => return None,
             };
             this.operations.push(Operation { step, began, ended });
             this.needs.push(given.requires());
@@ -181,7 +181,7 @@ impl Guess {
     }
 
     fn choose(&mut self, at: usize, version: u32) {
-        if let Step::Read(from) | Step::Swap { from, .. } = &mut self.operations[at].step {
+        if let RegisterStep::Read(from) | RegisterStep::Swap { from, .. } = &mut self.operations[at].step {
             *from = version;
         }
     }

@@ -20,11 +20,11 @@ const ROW_MAX: usize = 64;
 const ALLOCATION: usize = 16;
 
 /// The state after an operation of a class; none if it is impossible.
-type Step<'a> = &'a dyn Fn(&Value, &OpClass) -> Option<Value>;
+type StepFunction<'a> = &'a dyn Fn(&Value, &OpClass) -> Option<Value>;
 
 /// What each class does to each state, by number.
 pub(crate) struct Transitions<'a> {
-    step: Step<'a>,
+    step: StepFunction<'a>,
     classes: &'a Classes,
     states: Vec<Value>,
     ids: HashTable<u32>,
@@ -42,7 +42,7 @@ enum Next {
 impl<'a> Transitions<'a> {
     pub(crate) const INITIAL: u32 = 0;
 
-    pub(crate) fn new(initial: Value, step: Step<'a>, classes: &'a Classes) -> Self {
+    pub(crate) fn new(initial: Value, step: StepFunction<'a>, classes: &'a Classes) -> Self {
         let mut transitions = Transitions {
             step,
             classes,

@@ -34,7 +34,7 @@ use self::read_origin::Origin;
 use self::register_history::{Ambiguity, RegisterHistory};
 use self::staleness::Zones;
 use crate::engine::Object;
-use crate::monitor::register::Step;
+use crate::monitor::register::RegisterStep;
 use crate::prose::client_via;
 use crate::search::Budget;
 use crate::verdict::Anomaly;
@@ -118,7 +118,7 @@ fn times(register: &RegisterHistory<'_>, origins: &[Origin], stale_reads: &Stale
             Extent::Boundless(why.to_owned()),
         )
     };
-    if register.ops.iter().any(|op| op.step == Step::Never) {
+    if register.ops.iter().any(|op| op.step == RegisterStep::Never) {
         return boundless("a refusal contradicts itself");
     }
     if register.has_repeated() {

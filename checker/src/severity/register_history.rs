@@ -6,7 +6,7 @@ use rustc_hash::FxHashMap;
 use crate::engine::Object;
 use crate::monitor::Failure;
 use crate::monitor::register::version_predecessors::Versions;
-use crate::monitor::register::{self, INITIAL, NONE, Operation, Step};
+use crate::monitor::register::{self, INITIAL, NONE, Operation, RegisterStep};
 use crate::prose::client_via;
 use crate::subhistory::{Entry, intern};
 use crate::verdict::severity::{Holds, Unit};
@@ -32,7 +32,7 @@ pub(crate) struct RegisterOp {
     pub(crate) id: OpId,
     /// Its client, numbered.
     pub(crate) session: u32,
-    pub(crate) step: Step,
+    pub(crate) step: RegisterStep,
     /// Position of its invocation.
     pub(crate) invoked: u32,
     /// Position by which it had taken effect; the largest number if it is pending.
@@ -123,7 +123,7 @@ impl<'a> RegisterHistory<'a> {
             }
         }
         let is_refusal = |op: &RegisterOp| {
-            matches!(op.step, Step::Differs(_)) || op.step == Step::Never && !op.is_pending()
+            matches!(op.step, RegisterStep::Differs(_)) || op.step == RegisterStep::Never && !op.is_pending()
         };
         if self.ambiguity.is_none() && self.ops.iter().any(is_refusal) {
             self.ambiguity = Some(Ambiguity::Refusals);
@@ -204,7 +204,7 @@ pub(crate) fn span(object: &Object<'_>, entry: &Entry, unit: Unit) -> (Moment, M
 }
 
 /// For each number, its value.
-fn names(object: &Object<'_>, steps: &[Step], values: u32) -> Vec<Value> {
+fn names(object: &Object<'_>, steps: &[RegisterStep], values: u32) -> Vec<Value> {
     let mut names = vec![Value::Null; values as usize];
     names[INITIAL as usize] = object.specification.initial();
     for (step, class) in steps.iter().zip(object.classes.iter()) {

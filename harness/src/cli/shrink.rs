@@ -21,7 +21,7 @@ use crate::check::input::InputOptions;
 use crate::os::output::{Kind, Output};
 use crate::os::own_executable::{quoted, quoted_path};
 use crate::plan::variables::{by_name, split};
-use crate::plan::{Plan, Step, data_loss};
+use crate::plan::{Plan, TestCaseStep, data_loss};
 use crate::reproduce::replay::Original;
 use crate::reproduce::shrink::{self, Options, Shrinking, Shrunk, Tally, Totals, history};
 use crate::reproduce::small_run;
@@ -428,7 +428,7 @@ fn no_test_case(Tally { hits, runs }: Tally) -> String {
 }
 
 /// The steps of the smallest test case, and what goes wrong in it.
-fn test_case(shrunk: &Shrunk, steps: &[Step], before: &Plan) -> String {
+fn test_case(shrunk: &Shrunk, steps: &[TestCaseStep], before: &Plan) -> String {
     let size = match before.test_case() {
         Some(all) if all == steps => format!("not smaller: {0} of {0} steps", all.len()),
         Some(all) => format!("smaller: {} of {} steps", steps.len(), all.len()),

@@ -93,7 +93,9 @@ pub(crate) use self::resolve::{fitting_workloads, missing_function};
 pub(crate) use self::schedule_syntax::ScheduleTable;
 pub(crate) use self::target_defaults::LONGEST_MS;
 pub(crate) use self::test_case_options::DrawnByTestCases;
-pub(crate) use self::test_cases::{BIT_ROT, FaultStep, Step, error_ending, form_for, is_crash, is_step};
+pub(crate) use self::test_cases::{
+    BIT_ROT, FaultStep, TestCaseStep, error_ending, form_for, is_crash, is_step,
+};
 pub(crate) use self::until::Until;
 pub(crate) use self::value_size::ValueSize;
 use crate::registry::name_lookup::unknown;

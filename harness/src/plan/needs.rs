@@ -12,7 +12,7 @@ use partita_nemesis::fault::{self, Failpoint};
 use partita_workloads::ordered_map::{is_on_map, keyed};
 
 use super::failpoints::fails_a_call;
-use super::{FaultStep, Plan, RunRequest, Step, failpoints, nemesis_syntax, variables};
+use super::{FaultStep, Plan, RunRequest, TestCaseStep, failpoints, nemesis_syntax, variables};
 use crate::triage::trigger::{Need, STOP, Trigger, with_milder, with_milder_faults, without_milder};
 
 impl Plan {
@@ -92,7 +92,7 @@ impl Plan {
                 .iter()
                 .map(|it| Need::Fault(it.name().into())),
         );
-        if steps().any(|it| *it == Step::reopen()) || self.draws_steps() && self.makes_call(REOPEN) {
+        if steps().any(|it| *it == TestCaseStep::reopen()) || self.draws_steps() && self.makes_call(REOPEN) {
             trigger.insert(Need::Fault(STOP.into()));
         }
         let unusual = self
@@ -136,7 +136,7 @@ impl Plan {
         let mut calls = Vec::from_iter(offered.filter(|f| *f == "get").map(str::to_owned));
         for op in steps
             .iter()
-            .filter_map(Step::call)
+            .filter_map(TestCaseStep::call)
             .filter(|op| op.f != REOPEN && !self.is_basic(op.f))
         {
             calls.extend(
@@ -173,10 +173,12 @@ impl Plan {
         request.without_calls.extend(calls);
         if let Some(steps) = &mut request.steps {
             let kept = steps.iter().flat_map(|step| match (step, step.call()) {
-                (Step::Fault(it), _) => Vec::from_iter(self.milder_step(it, allowed)),
-                (_, Some(op)) if op.f == REOPEN => {
-                    Vec::from_iter(allowed.contains(&Need::Fault(STOP.into())).then(Step::reopen))
-                }
+                (TestCaseStep::Fault(it), _) => Vec::from_iter(self.milder_step(it, allowed)),
+                (_, Some(op)) if op.f == REOPEN => Vec::from_iter(
+                    allowed
+                        .contains(&Need::Fault(STOP.into()))
+                        .then(TestCaseStep::reopen),
+                ),
                 (_, Some(op)) if !self.is_basic(op.f) => plainer_calls(&op, &has_call),
                 _ => vec![step.clone()],
             });
@@ -217,12 +219,12 @@ impl Plan {
             && !self.is_unpromised(milder)
     }
 
-    fn milder_step(&self, step: &FaultStep, allowed: &Trigger) -> Option<Step> {
+    fn milder_step(&self, step: &FaultStep, allowed: &Trigger) -> Option<TestCaseStep> {
         let ((fault, settings), seed) = (self.milder(&step.fault, &step.settings, allowed)?, step.seed);
         Some(if fault == STOP {
-            Step::reopen()
+            TestCaseStep::reopen()
         } else {
-            Step::Fault(FaultStep {
+            TestCaseStep::Fault(FaultStep {
                 fault,
                 seed,
                 settings,
@@ -309,9 +311,9 @@ fn writes(op: &Op) -> Vec<[Value; 3]> {
 }
 
 /// The steps that do what they can of this call. Most bugs need some data, and don't care which call has stored it.
-fn plainer_calls(op: &Op, has_call: &dyn Fn(&str) -> bool) -> Vec<Step> {
+fn plainer_calls(op: &Op, has_call: &dyn Fn(&str) -> bool) -> Vec<TestCaseStep> {
     let step = |f: &'static str, values: Vec<Value>| {
-        Step::of(&Op {
+        TestCaseStep::of(&Op {
             f,
             key: None,
             value: argument(f, values),
@@ -319,7 +321,7 @@ fn plainer_calls(op: &Op, has_call: &dyn Fn(&str) -> bool) -> Vec<Step> {
     };
     let mut writes = writes(op);
     if writes.is_empty() {
-        return Vec::from_iter(has_call(&name_of(op)).then(|| Step::of(op)));
+        return Vec::from_iter(has_call(&name_of(op)).then(|| TestCaseStep::of(op)));
     }
     writes.retain(|[.., value]| !value.is_null() || has_call("delete"));
     let Some([space, ..]) = writes.first().cloned() else {
@@ -346,7 +348,7 @@ mod tests {
 
     #[test]
     fn a_batch_gives_way_to_the_plainer_calls_that_are_allowed() {
-        let batch = Step::Call(r#"multi-batch([["s1","a",1],["s2","b",null]])"#.into())
+        let batch = TestCaseStep::Call(r#"multi-batch([["s1","a",1],["s2","b",null]])"#.into())
             .call()
             .unwrap();
         for (allowed, left) in [
@@ -355,7 +357,7 @@ mod tests {
             (&["delete"], r#"put("s1", "a", 1)delete("s2", "b")"#),
         ] {
             let steps = plainer_calls(&batch, &|f| allowed.contains(&f));
-            assert_eq!(String::from_iter(steps.iter().map(Step::to_string)), left);
+            assert_eq!(String::from_iter(steps.iter().map(TestCaseStep::to_string)), left);
         }
     }
 

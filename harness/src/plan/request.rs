@@ -17,7 +17,9 @@ use serde::{Deserialize, Serialize};
 use super::option_values::{
     self, KEY_COUNTS, RANDOM, READ_PERCENTS, TXN_LENGTHS, USUAL, WRITES_PER_KEY, or_unset, program,
 };
-use super::{AttachedNode, DrawnByTestCases, FaultStep, ScheduleTable, Step, ValueSize, nemesis_syntax};
+use super::{
+    AttachedNode, DrawnByTestCases, FaultStep, ScheduleTable, TestCaseStep, ValueSize, nemesis_syntax,
+};
 use crate::registry::consistency::Consistency;
 use crate::text::units;
 use crate::triage::known::Suppression;
@@ -258,7 +260,7 @@ pub(crate) struct RunRequest {
     pub(crate) requests: Option<Vec<(u32, u64)>>,
     /// With test cases: the steps of the only one. A run lists those of the test case that went wrong.
     #[arg(skip)]
-    pub(crate) steps: Option<Vec<Step>>,
+    pub(crate) steps: Option<Vec<TestCaseStep>>,
     /// What the file `forms` held when the plan was made.
     #[arg(skip)]
     pub(crate) forms_text: Option<String>,
@@ -281,7 +283,7 @@ pub(crate) struct RunRequest {
     /// In virtual time, a run lists the steps here instead, since it repeats only with the test cases before. They have no effect on a run.
     #[arg(skip)]
     #[serde(rename = "failed_life")]
-    pub(crate) failed_test_case: Option<Vec<Step>>,
+    pub(crate) failed_test_case: Option<Vec<TestCaseStep>>,
     /// In virtual time: what earlier runs of a hunt have counted. The search of crash points goes on from there.
     #[arg(skip)]
     #[serde(skip_serializing_if = "CrashPoints::is_empty")]
@@ -386,13 +388,13 @@ impl Default for RunRequest {
 
 impl RunRequest {
     /// The steps of its only test case, or of the one that went wrong.
-    pub(crate) fn test_case(&self) -> Option<&[Step]> {
+    pub(crate) fn test_case(&self) -> Option<&[TestCaseStep]> {
         self.steps.as_deref().or(self.failed_test_case.as_deref())
     }
 
     /// The faults among its steps.
     pub(crate) fn fault_steps(&self) -> impl DoubleEndedIterator<Item = &FaultStep> {
-        self.steps.iter().flatten().filter_map(Step::fault)
+        self.steps.iter().flatten().filter_map(TestCaseStep::fault)
     }
 
     /// Asks only for the test case that went wrong, if it lists one among others.

@@ -4,7 +4,7 @@ use partita_generator::failpoints::THEN;
 use partita_generator::settings::{Settings, Value};
 use partita_nemesis::fault;
 
-use super::{Plan, RunRequest, Step, failpoints};
+use super::{Plan, RunRequest, TestCaseStep, failpoints};
 use crate::triage::trigger::with_milder_faults;
 
 /// The setting by which a fault does without the strict disks that it usually needs.
@@ -34,8 +34,8 @@ impl RunRequest {
     /// Puts its strict power cuts under the rules of ext4. In variation 0 they lose all that is not durable, and in each other a part.
     pub(crate) fn put_on_ext4(&mut self, variation: u64) {
         let in_steps = self.steps.iter_mut().flatten().filter_map(|step| match step {
-            Step::Fault(it) => Some((&mut it.fault, &mut it.settings, &mut it.seed)),
-            Step::Call(_) => None,
+            TestCaseStep::Fault(it) => Some((&mut it.fault, &mut it.settings, &mut it.seed)),
+            TestCaseStep::Call(_) => None,
         });
         let planned = self
             .faults

@@ -29,7 +29,7 @@ pub(crate) const BIT_ROT: &str = "bit-rot";
     untagged,
     expecting = "a step is a call, as in 'put(\"a\", 1)', or a fault, as in { fault = \"kill\" }"
 )]
-pub(crate) enum Step {
+pub(crate) enum TestCaseStep {
     /// As in `put("a", 1)`.
     Call(String),
     Fault(FaultStep),
@@ -46,40 +46,44 @@ pub(crate) struct FaultStep {
     pub(crate) settings: Settings,
 }
 
-impl Step {
-    pub(crate) fn of(op: &Op) -> Step {
-        Step::Call(keyed::written(op).unwrap_or_else(|| ordered_map::written(op.f, &op.value)))
+impl TestCaseStep {
+    pub(crate) fn of(op: &Op) -> TestCaseStep {
+        TestCaseStep::Call(keyed::written(op).unwrap_or_else(|| ordered_map::written(op.f, &op.value)))
     }
 
-    pub(crate) fn reopen() -> Step {
-        Step::Call(ordered_map::written(REOPEN, &Value::Null))
+    pub(crate) fn reopen() -> TestCaseStep {
+        TestCaseStep::Call(ordered_map::written(REOPEN, &Value::Null))
     }
 
     pub(crate) fn fault(&self) -> Option<&FaultStep> {
-        let Step::Fault(step) = self else { return None };
+        let TestCaseStep::Fault(step) = self else {
+            return None;
+        };
         Some(step)
     }
 
     /// Whether it is a fault that waits for a call to the disk.
     pub(crate) fn is_aimed(&self) -> bool {
-        matches!(self, Step::Fault(it) if failpoints::of(&it.fault, &it.settings).is_some())
+        matches!(self, TestCaseStep::Fault(it) if failpoints::of(&it.fault, &it.settings).is_some())
     }
 
     /// The name of its function or its fault, without reading a batch that may be huge.
     pub(crate) fn function(&self) -> &str {
         match self {
-            Step::Call(text) => text.split('(').next().unwrap_or_default(),
-            Step::Fault(step) => &step.fault,
+            TestCaseStep::Call(text) => text.split('(').next().unwrap_or_default(),
+            TestCaseStep::Fault(step) => &step.fault,
         }
     }
 
     pub(crate) fn flips_a_bit(&self) -> bool {
-        matches!(self, Step::Fault(it) if it.fault == BIT_ROT)
+        matches!(self, TestCaseStep::Fault(it) if it.fault == BIT_ROT)
     }
 
     /// Its call, if it is a valid one.
     pub(crate) fn call(&self) -> Option<Op> {
-        let Step::Call(text) = self else { return None };
+        let TestCaseStep::Call(text) = self else {
+            return None;
+        };
         parse(text).ok()
     }
 }
@@ -93,14 +97,14 @@ fn parse(text: &str) -> Result<Op, String> {
 pub(crate) fn form_for(
     workload: &'static dyn Workload,
     target: &dyn Target,
-    steps: &[Step],
+    steps: &[TestCaseStep],
 ) -> &'static dyn Workload {
     if !has_test_cases(workload) {
         return workload;
     }
     let calls = Vec::from_iter(steps.iter().filter_map(|step| match step {
-        Step::Call(text) => keyed::parse(text)?.ok(),
-        Step::Fault(_) => None,
+        TestCaseStep::Call(text) => keyed::parse(text)?.ok(),
+        TestCaseStep::Fault(_) => None,
     }));
     let mut fitting = TEST_CASES.into_iter().filter(|it| {
         let offered = target.functions(it.object());
@@ -112,12 +116,16 @@ pub(crate) fn form_for(
         .unwrap_or(best)
 }
 
-impl fmt::Display for Step {
+impl fmt::Display for TestCaseStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Step::Call(text) => f.write_str(text),
-            Step::Fault(FaultStep { fault, settings, .. }) if settings.is_empty() => f.write_str(fault),
-            Step::Fault(FaultStep { fault, settings, .. }) => write!(f, "{fault}, from here on: {settings}"),
+            TestCaseStep::Call(text) => f.write_str(text),
+            TestCaseStep::Fault(FaultStep { fault, settings, .. }) if settings.is_empty() => {
+                f.write_str(fault)
+            }
+            TestCaseStep::Fault(FaultStep { fault, settings, .. }) => {
+                write!(f, "{fault}, from here on: {settings}")
+            }
         }
     }
 }
@@ -200,7 +208,7 @@ impl Plan {
         let is_wanted = self
             .steps
             .as_ref()
-            .is_none_or(|steps| steps.iter().any(Step::is_aimed));
+            .is_none_or(|steps| steps.iter().any(TestCaseStep::is_aimed));
         self.has_test_cases() && is_wanted && !self.test_case_faults().is_empty() && has_disks()
     }
 
@@ -245,7 +253,7 @@ impl Plan {
         keys.check_order().map_err(anyhow::Error::msg)
     }
 
-    fn check_step(&self, step: &Step, keys: &mut KeysInSteps) -> Result<(), String> {
+    fn check_step(&self, step: &TestCaseStep, keys: &mut KeysInSteps) -> Result<(), String> {
         let (object, functions) = (self.workload.object(), self.workload.functions());
         let other_call = || {
             format!(
@@ -256,13 +264,13 @@ impl Plan {
         let Op {
             f, value: argument, ..
         } = match step {
-            Step::Call(text) if is_on_map(self.workload) => parse(text)?,
-            Step::Call(text) => match (keyed::parse(text).transpose()?, step.call()) {
+            TestCaseStep::Call(text) if is_on_map(self.workload) => parse(text)?,
+            TestCaseStep::Call(text) => match (keyed::parse(text).transpose()?, step.call()) {
                 (Some(op), _) if functions.contains(&op.f) => op,
                 (_, Some(op)) if [MAINTAIN, REOPEN].contains(&op.f) => op,
                 _ => return Err(other_call()),
             },
-            Step::Fault(FaultStep { settings, .. }) if step.flips_a_bit() => {
+            TestCaseStep::Fault(FaultStep { settings, .. }) if step.flips_a_bit() => {
                 let is_last = self.steps.iter().flatten().last() == Some(step);
                 return match (self.can_flip_bits(), is_last && settings.is_empty()) {
                     (false, _) => Err("it needs `checksums` under [run], and real time".into()),
@@ -270,7 +278,7 @@ impl Plan {
                     _ => Ok(()),
                 };
             }
-            Step::Fault(step) => {
+            TestCaseStep::Fault(step) => {
                 let fault = fault::find(&step.fault).filter(|it| self.has_step(*it));
                 let fault = fault.ok_or("a test case has no such fault")?;
                 let obstacle = (self.obstacle)(fault).or_else(|| fault.impossible_with(&step.settings));

@@ -2,17 +2,17 @@
 
 use partita_nemesis::fault::Failpoint;
 
-use crate::plan::Step;
+use crate::plan::TestCaseStep;
 use crate::plan::variables::by_name;
 
 /// A batch may have thousands of keys. So many characters of a call are shown.
 const STEP_MAX: usize = 200;
 
 /// How often a step starts the store, at most: a failpoint may never come, or come in a close that another step's start follows.
-pub(super) fn count(step: &Step) -> usize {
+pub(super) fn count(step: &TestCaseStep) -> usize {
     match step {
-        Step::Fault(it) => Failpoint::of(&it.settings).map_or(1, |it| it.crashes().len()),
-        call => usize::from(*call == Step::reopen()),
+        TestCaseStep::Fault(it) => Failpoint::of(&it.settings).map_or(1, |it| it.crashes().len()),
+        call => usize::from(*call == TestCaseStep::reopen()),
     }
 }
 
@@ -24,7 +24,7 @@ pub(super) enum Heir {
 }
 
 /// The numbers of the starts that remain, from 0, if the step at each position makes only `left` of its own.
-pub(super) fn remaining(steps: &[Step], heir: Heir, left: impl Fn(usize) -> usize) -> Vec<usize> {
+pub(super) fn remaining(steps: &[TestCaseStep], heir: Heir, left: impl Fn(usize) -> usize) -> Vec<usize> {
     let (mut starts, mut next) = (vec![0], 1);
     for (at, own) in steps.iter().map(count).enumerate().filter(|it| it.1 > 0) {
         next += own;
@@ -60,7 +60,7 @@ pub(super) fn first(given: &[String]) -> Option<String> {
 }
 
 /// Each step in words. A restart names the values of the variables that change.
-pub(super) fn steps_in_words(steps: &[Step], given: &[String]) -> Vec<String> {
+pub(super) fn steps_in_words(steps: &[TestCaseStep], given: &[String]) -> Vec<String> {
     let changing = by_name(given).into_iter().filter(|(_, all)| all.len() > 1);
     let changing = changing.flat_map(|(name, all)| all.into_iter().map(move |it| format!("{name}={it}")));
     let changing = Vec::from_iter(changing);
@@ -70,11 +70,11 @@ pub(super) fn steps_in_words(steps: &[Step], given: &[String]) -> Vec<String> {
         steps.iter().map(count).sum()
     };
     let mut starts = (1..=last).map(|start| variables_of(&changing, &[start]).join(" "));
-    let in_words = |step: &Step| {
+    let in_words = |step: &TestCaseStep| {
         // From a failpoint on, only the order of the starts is certain, and not the step of each.
         let told = if step.is_aimed() { last } else { count(step) };
         let mut text = step.to_string();
-        if let (Step::Call(_), Some((end, _))) = (step, text.char_indices().nth(STEP_MAX)) {
+        if let (TestCaseStep::Call(_), Some((end, _))) = (step, text.char_indices().nth(STEP_MAX)) {
             text.replace_range(end.., "…");
         }
         match Vec::from_iter(starts.by_ref().take(told)).as_slice() {

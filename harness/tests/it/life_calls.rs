@@ -5,7 +5,7 @@ use std::fs;
 
 use partita_generator::random;
 use partita_target::internal::keys;
-use partita_workloads::ordered_map::test_case::{Offer, Step, draw};
+use partita_workloads::ordered_map::test_case::{DrawnStep, Offer, draw};
 use serde_json::json as object;
 
 use crate::folder::Folder;
@@ -96,7 +96,7 @@ fn drawn_keys_fit_the_store_and_sort_as_their_bytes_and_only_small_values_get_th
         Vec::from_iter((0..80).map(|seed| {
             let mut all = BTreeMap::new();
             for step in draw(offer, &[], |_| Some(()), &mut random(seed, "life")) {
-                let Step::Call(op) = step else { continue };
+                let DrawnStep::Call(op) = step else { continue };
                 keys::replaced(&op.value, |name| {
                     all.insert(name.to_owned(), keys::bytes(name).unwrap());
                     String::new()

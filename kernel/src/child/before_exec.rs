@@ -22,7 +22,7 @@ use crate::{descriptors, fd_limit, procfs};
 /// `CLONE_NEWTIME` (linux/sched.h).
 const NEW_TIME: CloneFlags = CloneFlags::from_bits_retain(0x80);
 
-enum Step {
+enum PreExecStep {
     RestoreFdLimit,
     ChangeRoot {
         root: CString,
@@ -36,16 +36,16 @@ enum Step {
     Cancel,
 }
 
-impl Step {
+impl PreExecStep {
     /// This must only make system calls, and allocate nothing.
     fn take(&self) -> io::Result<()> {
         match self {
-            Step::RestoreFdLimit => fd_limit::restore()?,
-            Step::ChangeRoot { root, directory } => {
+            PreExecStep::RestoreFdLimit => fd_limit::restore()?,
+            PreExecStep::ChangeRoot { root, directory } => {
                 chroot(root.as_c_str())?;
                 chdir(directory.as_c_str())?;
             }
-            Step::EnterTimeNamespace(offsets) => {
+            PreExecStep::EnterTimeNamespace(offsets) => {
                 let open = |path: &CStr, access: OFlag| open(path, access | OFlag::O_CLOEXEC, Mode::empty());
                 unshare(NEW_TIME)?;
                 write(
@@ -57,10 +57,10 @@ impl Step {
                     NEW_TIME,
                 )?;
             }
-            Step::Intercept(filter, socket) => {
+            PreExecStep::Intercept(filter, socket) => {
                 descriptors::send(socket, filter.install_with_listener()?.as_fd())?;
             }
-            Step::Cancel => return Err(Errno::ECANCELED.into()),
+            PreExecStep::Cancel => return Err(Errno::ECANCELED.into()),
         }
         Ok(())
     }
@@ -75,34 +75,34 @@ impl Step {
         }
     }
 
-    fn time_namespace(seconds_ahead: i64) -> Step {
+    fn time_namespace(seconds_ahead: i64) -> PreExecStep {
         // The offsets count from the first namespace, which need not be ours.
         let seconds = procfs::boot_offset(std::process::id().cast_signed()).unwrap_or(0) + seconds_ahead;
-        Step::EnterTimeNamespace(format!("monotonic {seconds} 0\nboottime {seconds} 0\n"))
+        PreExecStep::EnterTimeNamespace(format!("monotonic {seconds} 0\nboottime {seconds} 0\n"))
     }
 }
 
 /// Gives the child the limit on open files that this process was started with.
 pub fn restore_fd_limit(command: &mut Command) {
-    Step::RestoreFdLimit.add_to(command);
+    PreExecStep::RestoreFdLimit.add_to(command);
 }
 
 /// Gives the child another root, and a working directory within that.
 pub fn change_root(command: &mut Command, root: &Path, directory: &Path) -> io::Result<()> {
     let [root, directory] = [root, directory].map(|path| CString::new(path.as_os_str().as_bytes()));
     let (root, directory) = (root?, directory?);
-    Step::ChangeRoot { root, directory }.add_to(command);
+    PreExecStep::ChangeRoot { root, directory }.add_to(command);
     Ok(())
 }
 
 /// Gives the child and its descendants a time since boot that is ahead of ours (time_namespaces(7)). The wall clock is not affected.
 pub fn shift_boot_time(command: &mut Command, seconds_ahead: i64) {
-    Step::time_namespace(seconds_ahead).add_to(command);
+    PreExecStep::time_namespace(seconds_ahead).add_to(command);
 }
 
 /// Like [`shift_boot_time`], for the calling process, which must have one thread.
 pub fn enter_time_namespace(seconds_ahead: i64) -> nix::Result<()> {
-    let entered = Step::time_namespace(seconds_ahead).take();
+    let entered = PreExecStep::time_namespace(seconds_ahead).take();
     entered.map_err(|error| Errno::from_raw(error.raw_os_error().unwrap_or(0)))
 }
 
@@ -120,7 +120,7 @@ impl PendingListener {
 /// Makes these system calls of the child and its descendants wait for the answer of a listener.
 pub fn intercept(command: &mut Command, calls: Calls<'_>) -> io::Result<PendingListener> {
     let (ours, theirs) = UnixDatagram::pair()?;
-    Step::Intercept(Filter::new(calls, libc::SECCOMP_RET_USER_NOTIF)?, theirs).add_to(command);
+    PreExecStep::Intercept(Filter::new(calls, libc::SECCOMP_RET_USER_NOTIF)?, theirs).add_to(command);
     Ok(PendingListener(ours))
 }
 
@@ -128,7 +128,7 @@ pub fn intercept(command: &mut Command, calls: Calls<'_>) -> io::Result<PendingL
 pub fn try_intercepting() -> io::Result<()> {
     let mut command = Command::new("/proc/self/exe");
     let pending = intercept(&mut command, Calls::default())?;
-    Step::Cancel.add_to(&mut command);
+    PreExecStep::Cancel.add_to(&mut command);
     match command.spawn() {
         Err(error) if error.raw_os_error() == Some(libc::ECANCELED) => pending.listener().map(drop),
         Err(error) => Err(error),

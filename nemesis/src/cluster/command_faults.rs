@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use partita_target::{FaultCommands, ProcessEnv, StepCommand};
 
 use super::{Cluster, ClusterError};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 /// How long a command may take. One that heals may wait until a node is back.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -60,7 +60,7 @@ impl Applied {
     }
 
     /// Asks the probe until it says that the fault is in force, or that it is not.
-    fn probe(&self, wanted: bool) -> Evidence {
+    fn probe(&self, wanted: bool) -> FaultEvidence {
         let deadline = Instant::now() + TIMEOUT;
         loop {
             let asked = run(&self.commands.probe, &self.commands.process_env, &self.log);
@@ -70,7 +70,7 @@ impl Applied {
                 Err(error) => (false, format!("nothing: {error}")),
             };
             if is_as_wanted || Instant::now() >= deadline {
-                return Evidence::new(is_as_wanted, format!("{}: the probe says {answer}", self.node));
+                return FaultEvidence::new(is_as_wanted, format!("{}: the probe says {answer}", self.node));
             }
             std::thread::sleep(PROBE_EVERY);
         }
@@ -102,7 +102,12 @@ impl Cluster {
     }
 
     /// Injects a fault into a node by its commands, and probes it. Blocks the calling thread.
-    pub(crate) fn inject_by_commands(&self, fault: u64, node: usize, commands: FaultCommands) -> Evidence {
+    pub(crate) fn inject_by_commands(
+        &self,
+        fault: u64,
+        node: usize,
+        commands: FaultCommands,
+    ) -> FaultEvidence {
         let applied = Arc::new(Applied {
             node: self.name(node).to_owned(),
             commands,
@@ -113,7 +118,7 @@ impl Cluster {
         {
             let mut table = self.commands.0.lock();
             if table.is_over {
-                return Evidence::uncertain("the final healing has already run");
+                return FaultEvidence::uncertain("the final healing has already run");
             }
             table.faults.insert((fault, node), Arc::clone(&applied));
         }
@@ -124,10 +129,10 @@ impl Cluster {
     }
 
     /// Heals what was injected into a node by commands, and probes that. Blocks the calling thread.
-    pub(crate) fn heal_by_commands(&self, fault: u64, node: usize) -> Evidence {
+    pub(crate) fn heal_by_commands(&self, fault: u64, node: usize) -> FaultEvidence {
         let applied = self.commands.0.lock().faults.get(&(fault, node)).cloned();
         let Some(applied) = applied else {
-            return Evidence::new(true, format!("{} was healed before", self.name(node)));
+            return FaultEvidence::new(true, format!("{} was healed before", self.name(node)));
         };
         let healed = applied.heal();
         if healed.is_ok() {
@@ -137,7 +142,7 @@ impl Cluster {
         // A probe that never saw the fault can't see that it is gone.
         match applied.state.lock().is_confirmed {
             true => evidence,
-            false => Evidence::uncertain(format!("{evidence}, as it always did")),
+            false => FaultEvidence::uncertain(format!("{evidence}, as it always did")),
         }
     }
 

@@ -12,7 +12,7 @@ use partita_target::{Relay, TwinStatus};
 use super::Cluster;
 use super::stdio_cluster::piped_node;
 use crate::disk::DATA;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::mark::Mark;
 use crate::node::{Node, Pipes, ProcessState};
 use crate::sandbox::Sandbox;
@@ -126,7 +126,7 @@ impl Twin {
     }
 
     /// Ends it, and checks that its processes are gone.
-    pub(crate) async fn end(self) -> Evidence {
+    pub(crate) async fn end(self) -> FaultEvidence {
         let pid = self.pid;
         self.relay.remove_twin();
         self.process.kill();
@@ -136,8 +136,8 @@ impl Twin {
                 .map(|_| drop(self))
         };
         match tokio::task::spawn_blocking(wait).await {
-            Ok(Some(())) => Evidence::new(true, format!("the twin (pid {pid}) is gone")),
-            _ => Evidence::uncertain(format!("the twin (pid {pid}) was killed and is not gone")),
+            Ok(Some(())) => FaultEvidence::new(true, format!("the twin (pid {pid}) is gone")),
+            _ => FaultEvidence::uncertain(format!("the twin (pid {pid}) was killed and is not gone")),
         }
     }
 }

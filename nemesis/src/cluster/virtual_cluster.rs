@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime};
 
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
-use partita_target::{Step, Wake};
+use partita_target::{RelayStep, Wake};
 use partita_virtual_time::{Departure, Supervisor, link_folders, since};
 use tokio::sync::Notify;
 use tokio::time::{Instant, advance, sleep_until};
@@ -101,7 +101,7 @@ impl Cluster {
     /// # Errors
     /// When a node can't run in virtual time.
     #[doc(hidden)]
-    pub async fn pass_time(&self, mut see: impl FnMut(&Step) -> bool) -> Result<(), String> {
+    pub async fn pass_time(&self, mut see: impl FnMut(&RelayStep) -> bool) -> Result<(), String> {
         let Some(supervisor) = &self.supervisor else {
             return std::future::pending().await;
         };

@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use super::processes::Request as Signal;
 use super::{Access, Addresses, Assignment, Container, Status};
 use crate::channel::{self, Agent, Launcher, Topic};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::namespaces::NetnsThread;
 use crate::network::container_filter::ContainerFilters;
 use crate::node::{self, Exit, Node, OsError, ProcessState, Request, Response};
@@ -218,7 +218,7 @@ impl ContainerNode {
         Some(pid)
     }
 
-    fn probe_pause(&self, is_stopped: bool) -> Evidence {
+    fn probe_pause(&self, is_stopped: bool) -> FaultEvidence {
         let (name, how) = (
             &self.name,
             if is_stopped {
@@ -227,17 +227,17 @@ impl ContainerNode {
                 "not stopped"
             },
         );
-        let mut evidence = Evidence::default();
+        let mut evidence = FaultEvidence::default();
         node::poll(PROBE_TIMEOUT, || {
             evidence = match self.signal(&Signal::Count) {
                 Ok((stopped, all @ 1..)) => {
                     let matching = if is_stopped { stopped } else { all - stopped };
-                    Evidence::new(
+                    FaultEvidence::new(
                         matching == all,
                         format!("{matching} of {all} threads of {name} are {how}"),
                     )
                 }
-                _ => Evidence::new(!is_stopped, format!("{name} is gone")),
+                _ => FaultEvidence::new(!is_stopped, format!("{name} is gone")),
             };
             evidence.is_certain()
         });

@@ -17,7 +17,7 @@ use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
 use super::{Allowed, Category, Context, Setting};
 use crate::disk::{Damage, DamageKind, FilePattern};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::node::ProcessState;
 use crate::shape::nodes::{ALL, LEADER, MAJORITY, MINORITY, ONE};
 use crate::shape::{Shapes, shapes};
@@ -157,7 +157,7 @@ async fn inject(hit: Hit<'_>, drawn: &[Kind]) -> Injection {
     Ok(injected.detailed(&format!("{done}{}", FilePattern::suffix(files.as_ref()))))
 }
 
-fn note_damage(cluster: &crate::Cluster, damaged: &[(usize, Damage)], evidence: &mut Evidence) {
+fn note_damage(cluster: &crate::Cluster, damaged: &[(usize, Damage)], evidence: &mut FaultEvidence) {
     if let Err(error) = damaged.iter().try_for_each(|it| cluster.note_wipe(it.0)) {
         evidence.doubt(format!("can't write the trace: {error}"));
     }
@@ -211,8 +211,13 @@ async fn reactions(context: &Context, nodes: &[usize]) -> Vec<String> {
 }
 
 /// Stops the servers, undoes what they have not written over, and starts them.
-async fn heal(context: Context, id: u64, mut victims: Vec<usize>, damaged: Vec<(usize, Damage)>) -> Evidence {
-    let (cluster, mut evidence) = (&context.cluster, Evidence::default());
+async fn heal(
+    context: Context,
+    id: u64,
+    mut victims: Vec<usize>,
+    damaged: Vec<(usize, Damage)>,
+) -> FaultEvidence {
+    let (cluster, mut evidence) = (&context.cluster, FaultEvidence::default());
     let disks = cluster.take_disks(&victims).await;
     kill::leave_out_kept_down(cluster, &mut victims, &mut evidence);
     evidence.require(Killed::all(cluster, &victims).wait(cluster).await.is_certain());

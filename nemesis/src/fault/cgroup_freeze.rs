@@ -4,7 +4,7 @@ use super::PAUSES_MS;
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use crate::cgroup_freezer;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 pub(super) const FREEZE: Builtin = Builtin {
     name: "freeze",
@@ -28,7 +28,7 @@ fn impossible() -> Option<String> {
 
 async fn inject(hit: Hit<'_>) -> Injection {
     let (id, guard) = (hit.id, hit.release_on_drop());
-    let (mut frozen, mut evidence) = (Vec::new(), Evidence::default());
+    let (mut frozen, mut evidence) = (Vec::new(), FaultEvidence::default());
     for node in hit.running()? {
         match hit.cluster.node(node).freeze(id) {
             Ok(()) => frozen.push(node),
@@ -39,10 +39,10 @@ async fn inject(hit: Hit<'_>) -> Injection {
         return Err(evidence.to_string());
     }
     let probes = hit.cluster.on_each(&frozen, move |_, node| node.probe_freeze(id));
-    evidence.add(Evidence::from_iter(probes.await));
+    evidence.add(FaultEvidence::from_iter(probes.await));
     Ok(hit.injected(frozen, evidence, move |context, nodes| async move {
         let _guard = guard;
-        Evidence::from_iter(
+        FaultEvidence::from_iter(
             context
                 .cluster
                 .on_each(&nodes, move |_, node| node.thaw(id))

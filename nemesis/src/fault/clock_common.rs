@@ -11,7 +11,7 @@ use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use super::{Allowed, Category, Setting};
 use crate::clock::{self, ClockFault, ClockKind, Mechanism, UNIT};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 /// The defaults of a fault that changes clocks.
 pub(super) const CLOCK_FAULT: Builtin = Builtin {
@@ -86,13 +86,13 @@ pub(super) async fn inject(hit: Hit<'_>, draw: DrawChange) -> Injection {
     let probes = cluster.on_each(&hit.victims, move |index, node| {
         node.change_clocks(id, changes[&index].clone())
     });
-    let evidence = Evidence::from_iter(probes.await);
+    let evidence = FaultEvidence::from_iter(probes.await);
     let mut injected = hit.injected(hit.victims.clone(), evidence, move |context, nodes| async move {
         let kinds = move |index| changed[&index].keys().copied().collect();
         let probes = context
             .cluster
             .on_each(&nodes, move |index, node| node.restore_clocks(id, kinds(index)));
-        Evidence::from_iter(probes.await)
+        FaultEvidence::from_iter(probes.await)
     });
     (injected.what, injected.effect.clocks) = (what.join("; "), clocks);
     Ok(injected)

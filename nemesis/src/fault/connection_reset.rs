@@ -15,7 +15,7 @@ use rand::RngExt as _;
 use super::Injected;
 use super::builtin_definition::Builtin;
 use super::injection_context::{ExplicitVictims, Hit, Injection, nothing_to_heal};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::network::{Endpoint, Interference, Link, address};
 use crate::sandbox::{self, NetworkKind};
 use crate::shape::links;
@@ -68,7 +68,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
         )
     });
     let (counts, are_idle): (Vec<_>, Vec<_>) = reset.await.into_iter().unzip();
-    let mut evidence = Evidence::default();
+    let mut evidence = FaultEvidence::default();
     for (node, count) in counts.into_iter().enumerate().filter(|(_, count)| *count > 0) {
         evidence.note(format!(
             "{} lost {}",

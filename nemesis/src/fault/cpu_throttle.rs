@@ -6,7 +6,7 @@ use rand::seq::IndexedRandom as _;
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use super::{Allowed, Context, Setting};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 pub(super) const CPU: Builtin = Builtin {
     name: "cpu",
@@ -36,7 +36,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
         cluster.node(node).throttle_cpu(id, share)?;
     }
     let samples = cluster.on_each(&nodes, |_, node| node.sample_stopped()).await;
-    let mut evidence = Evidence::new(true, format!("{share} % of the time is left"));
+    let mut evidence = FaultEvidence::new(true, format!("{share} % of the time is left"));
     for (&node, (stopped, all)) in nodes.iter().zip(samples) {
         // Half of the intended share is enough: time spent waiting for a processor does not show as stopped.
         evidence.check(
@@ -54,14 +54,14 @@ async fn inject(hit: Hit<'_>) -> Injection {
     Ok(injected.detailed(&format!("{share} % of the time left")))
 }
 
-async fn heal(context: Context, id: u64, nodes: Vec<usize>) -> Evidence {
+async fn heal(context: Context, id: u64, nodes: Vec<usize>) -> FaultEvidence {
     let samples = context.cluster.on_each(&nodes, move |_, node| {
         node.release(id);
         node.sample_stopped()
     });
     let check = |(&node, (stopped, all)): (&usize, (usize, usize))| {
         let name = context.cluster.name(node);
-        Evidence::new(
+        FaultEvidence::new(
             stopped == 0,
             format!("{name} was stopped in {stopped} of {all} samples"),
         )

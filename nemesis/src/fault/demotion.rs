@@ -7,7 +7,7 @@ use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use super::member_changes::{Absence, HEALING, MemberChanges};
 use super::{Capability, Change, Context};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::shape::nodes;
 
 pub(super) const DEMOTE: Builtin = Builtin {
@@ -46,9 +46,9 @@ async fn inject(hit: Hit<'_>) -> Injection {
     Ok(hit.injected(nodes, evidence, move |context, _| heal(context, absent)))
 }
 
-async fn heal(context: Context, demoted: Vec<(usize, Absence)>) -> Evidence {
+async fn heal(context: Context, demoted: Vec<(usize, Absence)>) -> FaultEvidence {
     let Some(operator) = context.operator.as_deref() else {
-        return Evidence::default();
+        return FaultEvidence::default();
     };
     let (mut changes, deadline) = (MemberChanges::new(&context, operator), Instant::now() + HEALING);
     // The last may be uncertain. It is made sure of first, or it might take effect after the promotion.

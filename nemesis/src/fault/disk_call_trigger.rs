@@ -19,7 +19,7 @@ use crate::crash_points::candidates::{Unsynced, Wait, is_common};
 use crate::crash_points::{RESTART, Visit};
 use crate::disk::ChosenCall;
 use crate::failpoint::{Failpoint, Place, SYNTAX};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 /// How long the call is held before the fault. The node's other threads go on, as they do at a slow disk, and may tell
 /// clients of what is not yet written.
@@ -231,7 +231,7 @@ impl Restart {
     /// Heals the crash, and crashes the nodes again wherever the failpoint has their disks hold a call.
     async fn follow<'a>(&self, context: &'a Context, mut healing: BoxFuture<'a, Healed>) -> Healed {
         let (cluster, name) = (&*context.cluster, self.fault.name());
-        let mut evidence = Evidence::default();
+        let mut evidence = FaultEvidence::default();
         for round in 0.. {
             let armed = self.arm(context, round);
             let is_named = round < self.failpoint.then.len();
@@ -289,8 +289,8 @@ impl Restart {
                     .await
                     .into_iter()
                     .flatten();
-                Evidence::from_iter(
-                    healed.map(|it| Evidence::new(it.outcome == FaultOutcome::Confirmed, it.evidence)),
+                FaultEvidence::from_iter(
+                    healed.map(|it| FaultEvidence::new(it.outcome == FaultOutcome::Confirmed, it.evidence)),
                 )
                 .into()
             });

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::injection_context::{Hit, Injection};
 use super::{Allowed, Setting, kill};
 use crate::disk::{FilePattern, Hits, IoFault};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 /// How long to wait until the fault hits a call.
 const TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -39,11 +39,12 @@ pub(super) async fn inject(hit: Hit<'_>, io_fault: IoFault, description: Descrip
         node.begin_io_fault(id, io_fault, files.clone(), exit_reason.clone());
     }
     let hits = cluster.on_each(&nodes, move |_, node| node.wait_for_io_fault(id, TIMEOUT));
-    let check =
-        |(&node, hits): (&usize, Hits)| Evidence::new(hits.calls > 0, count(cluster.name(node), hits, calls));
+    let check = |(&node, hits): (&usize, Hits)| {
+        FaultEvidence::new(hits.calls > 0, count(cluster.name(node), hits, calls))
+    };
     let evidence = nodes.iter().zip(hits.await).map(check).collect();
     let injected = hit.injected(nodes, evidence, move |context, nodes| async move {
-        let mut evidence = Evidence::default();
+        let mut evidence = FaultEvidence::default();
         for &node in &nodes {
             let hits = context.cluster.node(node).end_io_fault(id, exit_reason.clone());
             evidence.note(format!(

@@ -14,7 +14,7 @@ use super::kill::{self, Killed};
 use super::power_cut::{POWER_CUT, STRICT_POWER_CUT, cut_power, loss};
 use super::{Allowed, Category, Context, Setting, graceful_stop};
 use crate::disk::{DiskSupport, Extent, Failure, FileCall, IoError};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 pub(super) const FAILED_CALL: Builtin = Builtin {
     name: "failed-call",
@@ -65,7 +65,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
         share: (how != ERROR).then_some(share),
         fails_rest: how == SHORT_THEN_ERROR,
     };
-    let (mut nodes, mut evidence, mut what) = (Vec::new(), Evidence::default(), "");
+    let (mut nodes, mut evidence, mut what) = (Vec::new(), FaultEvidence::default(), "");
     for node in hit.running()? {
         let Some(call) = cluster.node(node).fail_held_call(id, failure) else {
             continue;
@@ -92,7 +92,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
         nodes.iter().map(|it| it.0).collect(),
         evidence,
         move |context, _| async move {
-            let mut evidence = Evidence::default();
+            let mut evidence = FaultEvidence::default();
             for (node, pid) in nodes {
                 evidence = evidence.and(restart(&context, id, node, pid, &then, extent).await);
             }
@@ -110,7 +110,7 @@ async fn restart(
     pid: Option<i32>,
     then: &str,
     extent: Option<Extent>,
-) -> Evidence {
+) -> FaultEvidence {
     let cluster = &*context.cluster;
     let planned = now(POWER_CUT.name, cluster.name(node), id, 0);
     let is_same =
@@ -119,17 +119,17 @@ async fn restart(
     if let Some((hit, extent)) = aimed.ok().zip(extent).filter(|_| is_same) {
         let cut = cut_power(&hit, vec![node], move |_| extent).await;
         cluster.node(node).expect_exit(id, None);
-        let evidence = Evidence::new(true, format!("its power was cut: {}", cut.evidence));
+        let evidence = FaultEvidence::new(true, format!("its power was cut: {}", cut.evidence));
         let healed = cut.heal(context).await.into_iter();
         return healed.fold(evidence, |all, it| {
-            all.and(Evidence::new(
+            all.and(FaultEvidence::new(
                 it.outcome == partita_history::FaultOutcome::Confirmed,
                 it.evidence,
             ))
         });
     }
     let is_ours = !kill::is_kept_down(cluster, node);
-    let mut evidence = Evidence::default();
+    let mut evidence = FaultEvidence::default();
     if then == graceful_stop::STOP.name {
         // A store that has had an error need not manage a clean close.
         evidence.note(graceful_stop::stop(cluster, &[node]).await.to_string());

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection, nothing_to_heal};
 use super::{Capability, Change, Changed, Context, Maintenance, Status, maintenance};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::shape::nodes::{ALL, LEADER, ONE};
 use crate::shape::shapes;
 
@@ -48,7 +48,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
         .map(|&node| operator.change(Change::Snapshot(node)));
     let answers = futures_util::future::join_all(asked).await;
     let nothing = |node| format!("{} has nothing to take a snapshot of", cluster.name(node));
-    let mut evidence = Evidence::default();
+    let mut evidence = FaultEvidence::default();
     evidence.notes.extend(empty.into_iter().map(nothing));
     let mut waiting = Vec::new();
     for (&node, answer) in victims.iter().zip(answers) {

@@ -7,7 +7,7 @@ use super::injection_context::{Hit, Injection};
 use super::kill;
 use crate::cluster::Cluster;
 use crate::containers::Access;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::node::ProcessState;
 
 pub(super) const STOP: Builtin = Builtin {
@@ -29,11 +29,11 @@ async fn inject(hit: Hit<'_>) -> Injection {
 }
 
 /// Asks nodes to exit, all at once, and waits until they are gone.
-pub(super) async fn stop(cluster: &Cluster, nodes: &[usize]) -> Evidence {
+pub(super) async fn stop(cluster: &Cluster, nodes: &[usize]) -> FaultEvidence {
     let ask = |&node: &usize| Some((node, cluster.terminate(node)?));
     let asked: Vec<(usize, i32)> = nodes.iter().filter_map(ask).collect();
     let (began, grace) = (tokio::time::Instant::now(), cluster.grace());
-    let mut evidence = Evidence::default();
+    let mut evidence = FaultEvidence::default();
     for (node, pid) in asked {
         let who = format!("{} ({})", cluster.name(node), cluster.process_name(node, pid));
         match cluster.wait_for_exit(node, pid, grace).await {
@@ -57,7 +57,7 @@ pub(super) async fn stop(cluster: &Cluster, nodes: &[usize]) -> Evidence {
                     "{who} hangs, or is slow to stop: it did not end within {grace} s after {signal}, and was killed; its process is {state}"
                 );
                 // It comes first, since a long list is cut.
-                evidence = Evidence::uncertain(hung).and(evidence);
+                evidence = FaultEvidence::uncertain(hung).and(evidence);
             }
         }
     }

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use super::absences::Away;
 use super::{BoxFuture, Capability, ClusterOperator, Context, Fault, Healed, Injected, LEADER};
 use crate::cluster::Cluster;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::network::Link;
 use crate::shape::{
     Course, Draw, ShapeDef, Victims, is_grudge, links, names_by_role, nodes, parse_grudge, split_role,
@@ -220,10 +220,10 @@ impl<'a> Hit<'a> {
     }
 
     /// The fault was injected into these nodes, which the shape `again` will hit next. `heal` gets them back.
-    pub(super) fn injected<F: Future<Output = Evidence> + Send + 'static>(
+    pub(super) fn injected<F: Future<Output = FaultEvidence> + Send + 'static>(
         &self,
         nodes: Vec<usize>,
-        evidence: Evidence,
+        evidence: FaultEvidence,
         heal: impl FnOnce(Context, Vec<usize>) -> F + Send + 'static,
     ) -> Injected {
         self.cluster.remember_hit(&nodes);
@@ -231,10 +231,10 @@ impl<'a> Hit<'a> {
     }
 
     /// The same, with no effect on `again`.
-    pub(super) fn result<F: Future<Output = Evidence> + Send + 'static>(
+    pub(super) fn result<F: Future<Output = FaultEvidence> + Send + 'static>(
         &self,
         nodes: Vec<usize>,
-        evidence: Evidence,
+        evidence: FaultEvidence,
         heal: impl FnOnce(Context, Vec<usize>) -> F + Send + 'static,
     ) -> Injected {
         let names: Vec<String> = nodes.iter().map(|&node| self.cluster.name(node).into()).collect();
@@ -274,8 +274,8 @@ impl Injected {
 }
 
 /// The healing of a fault that does not last.
-pub(super) async fn nothing_to_heal(_: Context, _: Vec<usize>) -> Evidence {
-    Evidence::new(true, "there was nothing to undo")
+pub(super) async fn nothing_to_heal(_: Context, _: Vec<usize>) -> FaultEvidence {
+    FaultEvidence::new(true, "there was nothing to undo")
 }
 
 /// A cluster, a fault's number, and its victims.

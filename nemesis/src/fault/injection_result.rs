@@ -6,7 +6,7 @@ use std::fmt;
 use partita_history::{FaultEffect, FaultOutcome};
 
 use super::{BoxFuture, Context};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 /// Heals a fault, once, and checks that it is healed.
 type Undo = Box<dyn FnOnce(Context) -> BoxFuture<'static, Healed> + Send>;
@@ -95,8 +95,8 @@ impl fmt::Debug for Injected {
     }
 }
 
-impl From<Evidence> for Healed {
-    fn from(evidence: Evidence) -> Self {
+impl From<FaultEvidence> for Healed {
+    fn from(evidence: FaultEvidence) -> Self {
         Healed {
             outcome: evidence.outcome(),
             evidence: evidence.to_string(),

@@ -10,7 +10,7 @@ use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use crate::cluster::Cluster;
 use crate::containers::Access;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::node::ProcessState;
 
 pub(super) const KILL: Builtin = Builtin {
@@ -74,8 +74,8 @@ impl Killed {
     }
 
     /// Waits until they are gone, and checks that each ended by SIGKILL.
-    pub(super) async fn wait(&self, cluster: &Cluster) -> Evidence {
-        let mut evidence = Evidence::default();
+    pub(super) async fn wait(&self, cluster: &Cluster) -> FaultEvidence {
+        let mut evidence = FaultEvidence::default();
         for &(node, pid) in &self.0 {
             let Some(pid) = pid else { continue };
             let who = format!("{} ({})", cluster.name(node), cluster.process_name(node, pid));
@@ -99,7 +99,7 @@ pub(super) fn is_kept_down(cluster: &Cluster, node: usize) -> bool {
 }
 
 /// Removes the nodes that another fault keeps down, and notes that.
-pub(super) fn leave_out_kept_down(cluster: &Cluster, nodes: &mut Vec<usize>, evidence: &mut Evidence) {
+pub(super) fn leave_out_kept_down(cluster: &Cluster, nodes: &mut Vec<usize>, evidence: &mut FaultEvidence) {
     for node in nodes.extract_if(.., |node| is_kept_down(cluster, *node)) {
         evidence.note(left_out(cluster, node));
     }
@@ -110,9 +110,9 @@ pub(super) fn left_out(cluster: &Cluster, node: usize) -> String {
 }
 
 /// Starts those of these nodes that are down, all at once, and waits until each answers.
-pub(super) async fn restart(context: Context, nodes: Vec<usize>) -> Evidence {
+pub(super) async fn restart(context: Context, nodes: Vec<usize>) -> FaultEvidence {
     let cluster = &context.cluster;
-    let mut evidence = Evidence::default();
+    let mut evidence = FaultEvidence::default();
     let mut up = Vec::new();
     for node in nodes {
         match (cluster.restart_in_turn(node).await, cluster.status(node)) {
@@ -141,8 +141,8 @@ pub(super) async fn restart(context: Context, nodes: Vec<usize>) -> Evidence {
 }
 
 /// Restarts those of these nodes that exited by themselves.
-pub(super) async fn restart_exited(context: Context, mut nodes: Vec<usize>) -> Evidence {
-    let (cluster, mut evidence) = (&context.cluster, Evidence::default());
+pub(super) async fn restart_exited(context: Context, mut nodes: Vec<usize>) -> FaultEvidence {
+    let (cluster, mut evidence) = (&context.cluster, FaultEvidence::default());
     nodes.retain(|&node| {
         let ProcessState::Exited(exit) = cluster.status(node) else {
             return false;

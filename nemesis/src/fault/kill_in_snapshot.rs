@@ -8,7 +8,7 @@ use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
 use super::{Capability, Change, Changed, ClusterOperator};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 pub(super) const KILL_IN_SNAPSHOT: Builtin = Builtin {
     name: "kill-in-snapshot",
@@ -29,7 +29,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
     let _guard = hit.release_on_drop();
     let kills = nodes.iter().map(|&node| kill_one(&hit, operator, node));
     let (killed, evidence): (Vec<_>, Vec<_>) = join_all(kills).await.into_iter().unzip();
-    let evidence = Evidence::from_iter(evidence).and(Killed(killed).wait(hit.cluster).await);
+    let evidence = FaultEvidence::from_iter(evidence).and(Killed(killed).wait(hit.cluster).await);
     Ok(hit.injected(nodes, evidence, kill::restart))
 }
 
@@ -38,10 +38,10 @@ async fn kill_one(
     hit: &Hit<'_>,
     operator: &dyn ClusterOperator,
     index: usize,
-) -> ((usize, Option<i32>), Evidence) {
+) -> ((usize, Option<i32>), FaultEvidence) {
     let (node, name) = (hit.cluster.node(index), hit.cluster.name(index));
     if let Err(why) = node.kill_on_new_file(hit.id, TIMEOUT) {
-        return ((index, None), Evidence::uncertain(format!("{name}: {why}")));
+        return ((index, None), FaultEvidence::uncertain(format!("{name}: {why}")));
     }
     let answer = operator.change(Change::Snapshot(index)).await;
     let (file, pid) = node.finish_kill_on_new_file(hit.id);
@@ -53,6 +53,6 @@ async fn kill_one(
     };
     (
         (index, pid),
-        Evidence::new(file.is_some(), format!("{name} {note}")),
+        FaultEvidence::new(file.is_some(), format!("{name} {note}")),
     )
 }

@@ -9,7 +9,7 @@ use super::admin_interface::acknowledged_leader;
 use super::builtin_definition::Builtin;
 use super::injection_context::{ExplicitVictims, Hit, Injection, nothing_to_heal};
 use super::{Capability, Changed};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::shape::nodes;
 
 pub(super) const TRANSFER: Builtin = Builtin {
@@ -72,7 +72,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
         }
     };
     let note = format!("before, a majority named {before}; the answer was: {answer}; {seen}");
-    let mut injected = hit.result(vec![asked], Evidence::new(is_certain, note), nothing_to_heal);
+    let mut injected = hit.result(vec![asked], FaultEvidence::new(is_certain, note), nothing_to_heal);
     injected.what = format!("{from} to {}", wanted.unwrap_or("any other node"));
     if asked != leader {
         injected.what = format!("{}, asked at {}", injected.what, hit.cluster.name(asked));

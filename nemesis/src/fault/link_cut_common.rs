@@ -12,7 +12,7 @@ use super::injection_context::{ExplicitVictims, Hit, Injection};
 use super::{Category, until_snapshot};
 use crate::cluster::Cluster;
 use crate::containers::Access;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::network::{Interference, Link};
 use crate::shape::{Course, Draw, links};
 
@@ -63,12 +63,12 @@ pub(super) async fn inject(hit: Hit<'_>, interference: Interference) -> Injectio
     }
     if let Some(first) = first {
         let is_certain = first.is_certain() && evidence.is_certain();
-        evidence = Evidence::new(is_certain, format!("first {first}; then {evidence}"));
+        evidence = FaultEvidence::new(is_certain, format!("first {first}; then {evidence}"));
     }
     let flapping = (course == Course::Flapping).then(|| Flapping::begin(&hit, interference));
     let links = hit.links.clone();
     let heal = move |context: super::Context, nodes: Vec<usize>| async move {
-        let mut evidence = Evidence::default();
+        let mut evidence = FaultEvidence::default();
         if let Some(flapping) = flapping {
             evidence.note(format!("cut {}", counted(flapping.end().await.into(), "time")));
         }
@@ -103,7 +103,7 @@ pub(super) async fn inject(hit: Hit<'_>, interference: Interference) -> Injectio
 }
 
 /// Cuts links, and returns when the nodes behind them lag. The links stay cut.
-async fn cut_until_lagging(cluster: &Cluster, id: u64, links: BTreeSet<Link>) -> Evidence {
+async fn cut_until_lagging(cluster: &Cluster, id: u64, links: BTreeSet<Link>) -> FaultEvidence {
     let began = tokio::time::Instant::now();
     let imposed = cluster.impose(id, Interference::Stall, links.clone()).await;
     let (evidence, _) = cluster.network().probe_cut(&links, None).await;

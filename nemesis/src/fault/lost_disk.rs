@@ -14,7 +14,7 @@ use super::kill::{self, Killed};
 use super::member_changes::{HEALING, MemberChanges};
 use super::{Capability, Category, Context};
 use crate::CommandSpec;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 pub(super) const LOST_DISK: Builtin = Builtin {
     name: "lost-disk",
@@ -69,9 +69,9 @@ async fn inject(hit: Hit<'_>) -> Injection {
     Ok(hit.injected(victims, evidence, replace))
 }
 
-async fn replace(context: Context, nodes: Vec<usize>) -> Evidence {
+async fn replace(context: Context, nodes: Vec<usize>) -> FaultEvidence {
     let Some(operator) = context.operator.as_deref() else {
-        return Evidence::default();
+        return FaultEvidence::default();
     };
     let mut changes = MemberChanges::new(&context, operator);
     changes

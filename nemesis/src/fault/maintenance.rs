@@ -10,7 +10,7 @@ use rand::seq::IndexedRandom as _;
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection, nothing_to_heal};
 use super::{Allowed, Changed, Maintenance, Setting};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::shape::nodes::{ALL, LEADER, ONE};
 use crate::shape::shapes;
 
@@ -58,7 +58,7 @@ const DRAWN_BEHIND: [u64; 6] = [0, 0, 0, 1, 5, 50];
 /// Gives all victims the tasks, one after the other.
 pub(super) async fn inject(hit: Hit<'_>, tasks: &[Maintenance]) -> Injection {
     let (operator, running) = (hit.operator()?, hit.running()?);
-    let (mut nodes, mut evidence) = (BTreeSet::new(), Evidence::default());
+    let (mut nodes, mut evidence) = (BTreeSet::new(), FaultEvidence::default());
     for &task in tasks {
         let answers = join_all(running.iter().map(|&node| operator.maintain(node, task))).await;
         for (&node, answer) in running.iter().zip(answers) {

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::admin_interface::{ClusterOperator, acknowledged_leader, agreeing_majority};
 use super::{BoxFuture, Change, Changed, Context};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::node::ProcessState;
 
 /// How long a change is retried during injection, in addition to the target's settling time. Without a quorum it never
@@ -93,7 +93,7 @@ pub(super) struct MemberChanges<'a> {
     pub(super) rejoin: Rejoin,
     /// The nodes that have to become members again.
     pub(super) absent: Vec<(usize, Absence)>,
-    pub(super) evidence: Evidence,
+    pub(super) evidence: FaultEvidence,
 }
 
 impl<'a> MemberChanges<'a> {
@@ -109,7 +109,7 @@ impl<'a> MemberChanges<'a> {
                 in_turn: false,
             },
             absent: Vec::new(),
-            evidence: Evidence::default(),
+            evidence: FaultEvidence::default(),
         }
     }
 

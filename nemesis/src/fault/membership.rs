@@ -21,7 +21,7 @@ use super::member_changes::{
     Absence, HEALING, KNOWN, LEARNING, MemberChanges, POLL_INTERVAL, Rejoin, TIMEOUT,
 };
 use super::{Allowed, Capability, Context, Fault, Setting};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::sandbox::NetworkKind;
 use crate::shape::{Course, nodes};
 
@@ -155,7 +155,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
         let killing = async {
             match hit.course() {
                 Course::KillLeader => kill_leaders_soon(&hit, &is_over).await,
-                _ => Evidence::default(),
+                _ => FaultEvidence::default(),
             }
         };
         let (absence, killed) = tokio::join!(removing, killing);
@@ -203,7 +203,12 @@ async fn inject(hit: Hit<'_>) -> Injection {
 }
 
 /// Leaves a removal that was lost as it is. In doubt it is completed, and the node is added again.
-async fn give_up(context: Context, node: usize, asked: Option<(String, u64)>, rejoin: Rejoin) -> Evidence {
+async fn give_up(
+    context: Context,
+    node: usize,
+    asked: Option<(String, u64)>,
+    rejoin: Rejoin,
+) -> FaultEvidence {
     if let Some(operator) = context.operator.as_deref() {
         let mut changes = MemberChanges::new(&context, operator);
         if changes.see_removal_lost(node, asked).await {
@@ -213,9 +218,9 @@ async fn give_up(context: Context, node: usize, asked: Option<(String, u64)>, re
     heal(context, vec![(node, Absence::Uncertain)], rejoin).await
 }
 
-async fn heal(context: Context, absent: Vec<(usize, Absence)>, rejoin: Rejoin) -> Evidence {
+async fn heal(context: Context, absent: Vec<(usize, Absence)>, rejoin: Rejoin) -> FaultEvidence {
     let Some(operator) = context.operator.as_deref() else {
-        return Evidence::default();
+        return FaultEvidence::default();
     };
     let mut changes = MemberChanges::new(&context, operator);
     (changes.absent, changes.rejoin) = (absent, rejoin);
@@ -272,10 +277,10 @@ fn missing(all: &[String], statuses: &[Option<Status>]) -> Option<Vec<usize>> {
 const KILL_DELAY_US: std::ops::RangeInclusive<u64> = 100..=3_000;
 
 /// Kills the leaders while they handle the request that was just sent, and restarts them.
-async fn kill_leaders_soon(hit: &Hit<'_>, is_over: &AtomicBool) -> Evidence {
+async fn kill_leaders_soon(hit: &Hit<'_>, is_over: &AtomicBool) -> FaultEvidence {
     let soon = random(hit.seed, "soon").random_range(KILL_DELAY_US);
     tokio::time::sleep(Duration::from_micros(soon)).await;
-    let mut evidence = Evidence::default();
+    let mut evidence = FaultEvidence::default();
     if is_over.load(Relaxed) {
         evidence.doubt("the leader had answered before it was killed");
     }

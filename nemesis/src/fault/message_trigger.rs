@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep};
 use super::injection_context::{Hit, Injection, nothing_to_heal};
 use super::{BoxFuture, FaultFacts};
 use crate::event::Event;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::network::{Endpoint, Link};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -55,18 +55,18 @@ pub(super) async fn strike(
     let mut injected = match fault.lasts {
         false => hit.injected(
             nodes,
-            Evidence::new(true, "that message was lost, and its connection was reset"),
+            FaultEvidence::new(true, "that message was lost, and its connection was reset"),
             nothing_to_heal,
         ),
         true => hit.injected(
             nodes,
-            Evidence::new(
+            FaultEvidence::new(
                 true,
                 "that message is held, and what follows it on its connection",
             ),
             |_, _| async {
                 drop(trap);
-                Evidence::new(true, "the connection delivers again")
+                FaultEvidence::new(true, "the connection delivers again")
             },
         ),
     };

@@ -12,7 +12,7 @@ use super::member_changes::{Absence, HEALING, MemberChanges, POLL_INTERVAL, TIME
 use super::procedure::{Procedure, REWINDING, patiently};
 use super::{Capability, Context, graceful_stop, kill};
 use crate::CommandSpec;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::shape::nodes::{LEADER, ONE};
 use crate::shape::shapes;
 
@@ -45,18 +45,18 @@ async fn inject(hit: Hit<'_>) -> Injection {
         procedure.rewinder.fail(&why);
         return Err(why);
     }
-    let mut evidence = Evidence::new(true, format!("{} were stopped and wiped", hit.names(&others)));
+    let mut evidence = FaultEvidence::new(true, format!("{} were stopped and wiped", hit.names(&others)));
     evidence.add(kill::restart(hit.context.clone(), vec![survivor]).await);
     evidence.add(
         stands_alone(&procedure, survivor, TIMEOUT)
             .await
-            .unwrap_or_else(Evidence::uncertain),
+            .unwrap_or_else(FaultEvidence::uncertain),
     );
     Ok(
         hit.injected(vec![survivor], evidence, move |context, _| async move {
             grow(&context, survivor, others)
                 .await
-                .unwrap_or_else(Evidence::uncertain)
+                .unwrap_or_else(FaultEvidence::uncertain)
         }),
     )
 }
@@ -123,7 +123,7 @@ async fn stands_alone(
     procedure: &Procedure<'_>,
     survivor: usize,
     limit: Duration,
-) -> Result<Evidence, String> {
+) -> Result<FaultEvidence, String> {
     let (cluster, deadline) = (&procedure.context.cluster, Instant::now() + limit);
     let name = cluster.name(survivor);
     while Instant::now() < deadline && cluster.unexpected_exits().is_empty() {
@@ -132,7 +132,7 @@ async fn stands_alone(
             .is_some_and(|it| it.leader.as_deref() == Some(name) && it.members.is_some_and(|it| it == [name]))
         {
             cluster.set_command(survivor, procedure.rewinder.member_command(survivor, false)?);
-            return Ok(Evidence::new(
+            return Ok(FaultEvidence::new(
                 true,
                 format!("{name} leads, and lists only itself"),
             ));
@@ -142,7 +142,7 @@ async fn stands_alone(
     Err(format!("{name} does not say that it leads a cluster of its own"))
 }
 
-async fn grow(context: &Context, survivor: usize, others: Vec<usize>) -> Result<Evidence, String> {
+async fn grow(context: &Context, survivor: usize, others: Vec<usize>) -> Result<FaultEvidence, String> {
     let procedure = Procedure::of(context)?;
     stands_alone(&procedure, survivor, HEALING).await?;
     let mut changes = MemberChanges::new(context, procedure.operator);

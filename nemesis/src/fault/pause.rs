@@ -9,7 +9,7 @@ use super::injection_context::{Hit, Injection};
 use super::{Context, PAUSES_MS};
 use crate::cluster::Cluster;
 use crate::containers::Access;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 pub(super) const PAUSE: Builtin = Builtin {
     name: "pause",
@@ -38,7 +38,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
     Ok(hit.injected(nodes, evidence, |context, _| heal(context, pids)))
 }
 
-async fn heal(context: Context, pids: BTreeMap<usize, i32>) -> Evidence {
+async fn heal(context: Context, pids: BTreeMap<usize, i32>) -> FaultEvidence {
     let cluster = &context.cluster;
     // A node that was killed meanwhile needs no resuming; if it was restarted, it runs.
     let is_same = |&(node, pid): &(usize, i32)| cluster.status(node).pid() == Some(pid);
@@ -57,8 +57,8 @@ async fn heal(context: Context, pids: BTreeMap<usize, i32>) -> Evidence {
     evidence
 }
 
-async fn probe(cluster: &Cluster, pids: BTreeMap<usize, i32>, stopped: bool) -> Evidence {
+async fn probe(cluster: &Cluster, pids: BTreeMap<usize, i32>, stopped: bool) -> FaultEvidence {
     let nodes: Vec<usize> = pids.keys().copied().collect();
     let probes = cluster.on_each(&nodes, move |index, node| node.probe_pause(pids[&index], stopped));
-    Evidence::from_iter(probes.await)
+    FaultEvidence::from_iter(probes.await)
 }

@@ -7,7 +7,7 @@ use super::builtin_definition::Builtin;
 use super::clock_common::span;
 use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 pub(super) const OTHER_BOOT: Builtin = Builtin {
     name: "other-boot",
@@ -52,7 +52,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
 }
 
 /// Kills and restarts the nodes that no other fault keeps down, and probes their time since boot.
-async fn reboot(context: &Context, nodes: &[usize]) -> Evidence {
+async fn reboot(context: &Context, nodes: &[usize]) -> FaultEvidence {
     let cluster = &context.cluster;
     let killed = Killed::all(cluster, nodes);
     let mut evidence = killed.wait(cluster).await;

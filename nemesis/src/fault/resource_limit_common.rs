@@ -2,7 +2,7 @@
 
 use super::injection_context::{Hit, Injection};
 use super::kill;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::node::Resource;
 
 /// Lets the victims use only a little more than they do now.
@@ -13,7 +13,7 @@ pub(super) async fn inject(hit: Hit<'_>, resource: Resource) -> Injection {
     Ok(hit.injected(nodes, evidence, move |context, nodes| async move {
         let _guard = guard;
         let restore = |&node: &usize| context.cluster.node(node).restore_limit(id);
-        let evidence: Evidence = nodes.iter().map(restore).collect();
+        let evidence: FaultEvidence = nodes.iter().map(restore).collect();
         evidence.and(kill::restart_exited(context, nodes).await)
     }))
 }

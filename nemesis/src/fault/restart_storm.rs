@@ -9,7 +9,7 @@ use rand::RngExt as _;
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use super::kill::{self, Killed};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 pub(super) const RESTART_STORM: Builtin = Builtin {
     name: "restart-storm",
@@ -29,7 +29,7 @@ const UPTIME_MS: std::ops::RangeInclusive<u64> = 1..=300;
 async fn inject(hit: Hit<'_>) -> Injection {
     let (cluster, mut nodes) = (hit.cluster, hit.running()?);
     let mut rng = random(hit.seed, "lives");
-    let (mut ever_killed, mut evidence) = (BTreeSet::new(), Evidence::default());
+    let (mut ever_killed, mut evidence) = (BTreeSet::new(), FaultEvidence::default());
     for time in 0..TIMES {
         if time > 0 {
             for &node in &nodes {

@@ -7,7 +7,7 @@ use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use super::procedure::{Procedure, REWINDING, patiently};
 use super::{Context, kill};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::sandbox::NetworkKind;
 use crate::shape::nodes::ONE;
 use crate::shape::shapes;
@@ -42,21 +42,23 @@ async fn inject(mut hit: Hit<'_>) -> Injection {
     if hit.cluster.status(node).pid() != process {
         return Err(format!("{name} did not run throughout its backup"));
     }
-    let evidence = Evidence::new(
+    let evidence = FaultEvidence::new(
         true,
         format!("the backup of {name} took {} ms", began.elapsed().as_millis()),
     );
     let injected = hit.injected(vec![node], evidence, move |context, _| async move {
         heal(&context, node, began)
             .await
-            .unwrap_or_else(Evidence::uncertain)
+            .unwrap_or_else(FaultEvidence::uncertain)
     });
     Ok(injected.detailed("a backup, from which healing restores the cluster"))
 }
 
-async fn heal(context: &Context, source: usize, backup_began: Instant) -> Result<Evidence, String> {
+async fn heal(context: &Context, source: usize, backup_began: Instant) -> Result<FaultEvidence, String> {
     if let Err(why) = context.cluster.may_undo_data() {
-        return Ok(Evidence::skipped(&format!("the backup was not restored: {why}")));
+        return Ok(FaultEvidence::skipped(&format!(
+            "the backup was not restored: {why}"
+        )));
     }
     let (procedure, all) = (Procedure::of(context)?, Vec::from_iter(0..context.cluster.len()));
     let rewinder = procedure.rewinder;
@@ -65,13 +67,13 @@ async fn heal(context: &Context, source: usize, backup_began: Instant) -> Result
         // One that has failed may still take effect, so it is neither repeated nor ever over.
         procedure.run(ProcedureStep::Restore, source).await?;
         rewinder.end(&[]);
-        return Ok(Evidence::new(true, "the running cluster was restored"));
+        return Ok(FaultEvidence::new(true, "the running cluster was restored"));
     }
     replace_data(&procedure, &all)
         .await
         .inspect_err(|why| rewinder.fail(why))?;
     Ok(
-        Evidence::new(true, "all nodes were stopped, emptied and restored")
+        FaultEvidence::new(true, "all nodes were stopped, emptied and restored")
             .and(kill::restart(context.clone(), all).await),
     )
 }

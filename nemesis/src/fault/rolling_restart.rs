@@ -4,7 +4,7 @@ use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection, nothing_to_heal};
 use super::{graceful_stop, kill};
 use crate::containers::Access;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::shape::nodes::{ALL, FOLLOWERS};
 use crate::shape::shapes;
 
@@ -22,7 +22,7 @@ pub(super) const ROLLING_RESTART: Builtin = Builtin {
 };
 
 async fn inject(hit: Hit<'_>) -> Injection {
-    let (mut restarted, mut evidence) = (Vec::new(), Evidence::default());
+    let (mut restarted, mut evidence) = (Vec::new(), FaultEvidence::default());
     for node in hit.running()? {
         if kill::is_kept_down(hit.cluster, node) {
             evidence.note(kill::left_out(hit.cluster, node));

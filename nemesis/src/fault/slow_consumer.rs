@@ -15,7 +15,7 @@ use super::Context;
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use crate::cluster::Cluster;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::network::stall_connection::{self, ClientConnection};
 use crate::network::{Endpoint, Link};
 use crate::sandbox::{self, NetworkKind};
@@ -71,7 +71,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
             "{name} has {bytes} for {}, where nothing arrives",
             it.connection.local()
         );
-        Evidence::new(true, text)
+        FaultEvidence::new(true, text)
     };
     let evidence = stalled.iter().map(seen).collect();
     let nodes = stalled.iter().map(|it| it.node).collect();
@@ -139,8 +139,8 @@ fn waiting(cluster: &Cluster, node: usize, connection: &ClientConnection) -> u64
         .unsent_bytes(connection.remote(), connection.local())
 }
 
-async fn heal(context: Context, mut stalled: Vec<Stalled>, began: Instant) -> Evidence {
-    let (cluster, mut evidence) = (&*context.cluster, Evidence::default());
+async fn heal(context: Context, mut stalled: Vec<Stalled>, began: Instant) -> FaultEvidence {
+    let (cluster, mut evidence) = (&*context.cluster, FaultEvidence::default());
     for it in &mut stalled {
         it.waiting = waiting(cluster, it.node, &it.connection);
         evidence = evidence.unless(it.connection.resume());

@@ -17,7 +17,7 @@ use super::{Allowed, Context, Setting};
 use crate::breakpoints::Unfit;
 use crate::cluster::hits::Stalled;
 use crate::event::Event;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::node::ProcessState;
 use crate::thread_stall::{self, StallOptions, StallRecord};
 
@@ -138,7 +138,7 @@ async fn inject(mut hit: Hit<'_>) -> Injection {
         wait_for_breakpoints(&hit, &running, began).await?;
     }
     let probes = cluster.on_each(&running, move |_, node| node.probe_stalls(id));
-    let evidence = Evidence::from_iter(probes.await);
+    let evidence = FaultEvidence::from_iter(probes.await);
     Ok(
         hit.injected(hit.victims.clone(), evidence, move |context, nodes| async move {
             let _guard = guard;
@@ -152,7 +152,7 @@ async fn inject(mut hit: Hit<'_>) -> Injection {
             }
             let describe = |(&node, record): (&usize, StallRecord)| {
                 let (name, held) = (context.cluster.name(node), record.still_traced);
-                let mut evidence = Evidence::new(
+                let mut evidence = FaultEvidence::new(
                     held == 0,
                     format!("{name} had {}", counted(record.count, "stall")),
                 );

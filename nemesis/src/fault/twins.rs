@@ -15,7 +15,7 @@ use super::builtin_definition::Builtin;
 use super::injection_context::{ExplicitVictims, Hit, Injection};
 use super::{Allowed, Context, Setting};
 use crate::cluster::{Cluster, Twin};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::network::{Endpoint, Interference, Link};
 use crate::shape::{Victims, links, nodes, shapes};
 
@@ -85,7 +85,7 @@ async fn inject(mut hit: Hit<'_>) -> Injection {
             "the twin did not answer `init` and read its input within {seconds} s"
         ));
     }
-    let mut evidence = Evidence::default();
+    let mut evidence = FaultEvidence::default();
 
     // The protocol owes nothing to a node that contradicts itself, so it may end over the replies to its twin.
     let excuse = "it has had a twin, so it is faulty".to_owned();
@@ -119,7 +119,7 @@ async fn inject(mut hit: Hit<'_>) -> Injection {
     let heal = move |context: Context, _| async move {
         let cluster = &context.cluster;
         // What the copies said is only reported here: it does not decide whether the fault is healed.
-        let mut evidence = Evidence::new(true, probe_both_copies(cluster, node, &twin).to_string());
+        let mut evidence = FaultEvidence::new(true, probe_both_copies(cluster, node, &twin).to_string());
         evidence.add(twin.end().await);
         let lifted = cluster.lift(id).await.map(drop);
         if let Some(period) = period {
@@ -188,11 +188,11 @@ fn is_exercised(status: &TwinStatus) -> bool {
 }
 
 /// Certain if both copies have sent messages to peers while clients were at work, and no peer got any from both.
-fn probe_both_copies(cluster: &Cluster, node: usize, twin: &Twin) -> Evidence {
+fn probe_both_copies(cluster: &Cluster, node: usize, twin: &Twin) -> FaultEvidence {
     let status = twin.status();
     let [first, second] = &status.sent;
     let are_disjoint = first.keys().all(|peer| !second.contains_key(peer));
-    let mut evidence = Evidence::default();
+    let mut evidence = FaultEvidence::default();
     evidence.require(is_exercised(&status) && are_disjoint);
     for (mark, sent) in [("", first), ("'", second)] {
         let peers: Vec<&str> = sent.keys().map(|&peer| cluster.name(peer)).collect();

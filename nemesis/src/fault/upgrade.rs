@@ -4,7 +4,7 @@
 use super::builtin_definition::Builtin;
 use super::injection_context::{Hit, Injection};
 use super::{ClusterOperator, Context, graceful_stop, kill};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 const NAME: &str = "upgrade";
 
@@ -44,7 +44,7 @@ async fn inject(hit: Hit<'_>) -> Injection {
     Ok(hit.injected(nodes, evidence, heal))
 }
 
-async fn heal(context: Context, nodes: Vec<usize>) -> Evidence {
+async fn heal(context: Context, nodes: Vec<usize>) -> FaultEvidence {
     let allowed = match &context.operator {
         Some(operator) => operator.allow_downgrade().await,
         None => Ok(None),
@@ -53,19 +53,19 @@ async fn heal(context: Context, nodes: Vec<usize>) -> Evidence {
         Ok(how) => {
             let how = how
                 .filter(|how| !how.is_empty())
-                .map(|how| Evidence::new(true, how));
+                .map(|how| FaultEvidence::new(true, how));
             how.unwrap_or_default().and(roll(&context, &nodes, false).await)
         }
         Err(why) => {
             let how =
                 format!("the nodes can't go back to their own program: {why}; so all keep the other one");
-            Evidence::new(true, how).and(keep(&context, &nodes).await)
+            FaultEvidence::new(true, how).and(keep(&context, &nodes).await)
         }
     }
 }
 
 /// Makes all nodes keep their other program, which some run already.
-async fn keep(context: &Context, upgraded: &[usize]) -> Evidence {
+async fn keep(context: &Context, upgraded: &[usize]) -> FaultEvidence {
     let cluster = &context.cluster;
     let others: Vec<usize> = (0..cluster.len())
         .filter(|node| !upgraded.contains(node))
@@ -83,13 +83,13 @@ fn can_mix_releases(context: &Context) -> bool {
 
 /// Restarts nodes with their other program, or with their own: one after another, or all at once if releases can't be
 /// mixed.
-async fn roll(context: &Context, nodes: &[usize], other: bool) -> Evidence {
+async fn roll(context: &Context, nodes: &[usize], other: bool) -> FaultEvidence {
     let at_once = if can_mix_releases(context) {
         1
     } else {
         nodes.len().max(1)
     };
-    let mut evidence = Evidence::default();
+    let mut evidence = FaultEvidence::default();
     for nodes in nodes.chunks(at_once) {
         let mut away = Vec::new();
         for &node in nodes {
@@ -102,9 +102,9 @@ async fn roll(context: &Context, nodes: &[usize], other: bool) -> Evidence {
 }
 
 /// Restarts nodes at the same time with their other program, or with their own.
-async fn change(context: &Context, nodes: &[usize], other: bool) -> Evidence {
+async fn change(context: &Context, nodes: &[usize], other: bool) -> FaultEvidence {
     let cluster = &context.cluster;
-    let (mut ours, mut evidence) = (Vec::new(), Evidence::default());
+    let (mut ours, mut evidence) = (Vec::new(), FaultEvidence::default());
     for &node in nodes {
         if !cluster.use_other_program(node, other) {
             evidence.doubt(format!("{} has no other program", cluster.name(node)));

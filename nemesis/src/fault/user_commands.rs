@@ -9,7 +9,7 @@ use partita_target::{BoxFuture, CommandFault};
 use super::injection_context::{ExplicitVictims, Hit, Injection};
 use super::{Category, Context, Fault, FaultFacts, Injected, Shape};
 use crate::cluster::Cluster;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::sandbox::NetworkKind;
 use crate::shape::nodes;
 
@@ -66,17 +66,17 @@ async fn inject(fault: &CommandFault, context: &Context, planned: &PlannedFault)
 }
 
 /// Does something to several nodes at once, each in a thread that it may block.
-async fn at_once<W>(cluster: &Arc<Cluster>, work: Vec<W>) -> Evidence
+async fn at_once<W>(cluster: &Arc<Cluster>, work: Vec<W>) -> FaultEvidence
 where
-    W: FnOnce(&Cluster) -> Evidence + Send + 'static,
+    W: FnOnce(&Cluster) -> FaultEvidence + Send + 'static,
 {
     let tasks = work.into_iter().map(|work| {
         let cluster = Arc::clone(cluster);
         tokio::task::spawn_blocking(move || work(&cluster))
     });
     let found = join_all(tasks).await.into_iter();
-    let found = found.map(|found| found.unwrap_or_else(|panic| Evidence::uncertain(panic.to_string())));
+    let found = found.map(|found| found.unwrap_or_else(|panic| FaultEvidence::uncertain(panic.to_string())));
     found
-        .reduce(Evidence::and)
-        .unwrap_or_else(|| Evidence::uncertain("no node was hit"))
+        .reduce(FaultEvidence::and)
+        .unwrap_or_else(|| FaultEvidence::uncertain("no node was hit"))
 }

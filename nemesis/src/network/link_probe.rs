@@ -10,7 +10,7 @@ use super::netns::{Expected, Netns};
 use super::proxy::{Proxy, Traffic};
 use super::switch::Counters;
 use super::{NOT_OURS, Network, verify_packet_faults};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 /// The traffic of the links of a fault when it began, for comparison when it ends.
 #[derive(Clone, Debug)]
@@ -61,19 +61,19 @@ impl Network {
         length: Option<Duration>,
         interference: Interference,
         period: &Period,
-        probe: impl Future<Output = Evidence>,
-    ) -> Evidence {
+        probe: impl Future<Output = FaultEvidence>,
+    ) -> FaultEvidence {
         const CUT_SHORT: &str = "the fault was over before its probe";
         let Some(length) = length else { return probe.await };
         if let Ok(evidence) = tokio::time::timeout_at(period.begun + length, probe).await {
             return evidence;
         }
         match self.counted_in(period) {
-            Some(counted) => Evidence::new(
+            Some(counted) => FaultEvidence::new(
                 verify_packet_faults::counts(interference, counted),
                 format!("{CUT_SHORT}; the switch: {counted}"),
             ),
-            None => Evidence::uncertain(CUT_SHORT),
+            None => FaultEvidence::uncertain(CUT_SHORT),
         }
     }
 
@@ -87,7 +87,7 @@ impl Network {
         &self,
         links: &BTreeSet<Link>,
         length: Option<Duration>,
-    ) -> (Evidence, Period) {
+    ) -> (FaultEvidence, Period) {
         let period = self.begin_period(links);
         let probe = async {
             match self {
@@ -95,7 +95,7 @@ impl Network {
                 Network::Messages(switch) => probe_by_messages(switch).await,
                 Network::Proxy(proxy) => watch_cut(proxy, &period).await,
                 Network::Virtual(table) => table.evidence(),
-                Network::Attached(_) => Evidence::uncertain(NOT_OURS),
+                Network::Attached(_) => FaultEvidence::uncertain(NOT_OURS),
             }
         };
         let evidence = self.within(length, Interference::Stall, &period, probe).await;
@@ -104,7 +104,7 @@ impl Network {
 
     /// Probes whether connections over these links, which are cut, are refused. A forwarder breaks them, which
     /// the probe of the cut has seen.
-    pub(crate) async fn probe_refusal(&self, links: &BTreeSet<Link>) -> Option<Evidence> {
+    pub(crate) async fn probe_refusal(&self, links: &BTreeSet<Link>) -> Option<FaultEvidence> {
         match self {
             Network::Netns(netns) | Network::Containers(netns, _) => {
                 Some(verify_packet_faults::probe_refusal(netns, links).await)
@@ -120,7 +120,7 @@ impl Network {
         interference: Interference,
         period: &Period,
         links: &BTreeSet<Link>,
-    ) -> Evidence {
+    ) -> FaultEvidence {
         match self {
             Network::Netns(netns) | Network::Containers(netns, _) => {
                 verify_packet_faults::probe(netns, fault, interference, links).await
@@ -133,18 +133,18 @@ impl Network {
             }
             Network::Proxy(proxy) => watch_slowed(proxy, period).await,
             Network::Virtual(table) => table.evidence(),
-            Network::Attached(_) => Evidence::uncertain(NOT_OURS),
+            Network::Attached(_) => FaultEvidence::uncertain(NOT_OURS),
         }
     }
 
     /// Probes whether these links carry again, as far as no other fault cuts them.
-    pub(crate) async fn probe_healed(&self, period: &Period) -> Evidence {
+    pub(crate) async fn probe_healed(&self, period: &Period) -> FaultEvidence {
         let mut evidence = match self {
             Network::Netns(netns) | Network::Containers(netns, _) => probe_by_datagrams(netns).await,
             Network::Messages(switch) => probe_by_messages(switch).await,
             Network::Proxy(proxy) => watch_healed(proxy, period).await,
             Network::Virtual(table) => table.evidence(),
-            Network::Attached(_) => Evidence::uncertain(NOT_OURS),
+            Network::Attached(_) => FaultEvidence::uncertain(NOT_OURS),
         };
         if let Some(counted) = self.counted_in(period) {
             evidence.note(format!("since it began: {counted}"));
@@ -153,7 +153,7 @@ impl Network {
     }
 
     /// Probes whether these links are free of interference, except that of other faults.
-    pub(crate) async fn probe_cleared(&self, period: &Period, links: &BTreeSet<Link>) -> Evidence {
+    pub(crate) async fn probe_cleared(&self, period: &Period, links: &BTreeSet<Link>) -> FaultEvidence {
         let carried = self.probe_healed(period).await;
         let (Network::Netns(netns) | Network::Containers(netns, _)) = self else {
             return carried;
@@ -175,7 +175,7 @@ impl Network {
 }
 
 /// Every link, cut or not, is tried: a fault that cuts too much is as wrong as one that cuts too little.
-async fn probe_by_datagrams(netns: &Netns) -> Evidence {
+async fn probe_by_datagrams(netns: &Netns) -> FaultEvidence {
     for _ in 0..PROBES {
         // Faults begin and end during the probe, which must not go on waiting for a link that is cut by now.
         let expected = netns.expected();
@@ -189,16 +189,16 @@ async fn probe_by_datagrams(netns: &Netns) -> Evidence {
             carried = netns.prober.run(move |probe, is_wanted| probe.carried(&open, is_wanted)) => match carried {
                 Ok(carried) if expected == netns.expected() => return judge(&expected, &carried),
                 Ok(_) => {}
-                Err(error) => return Evidence::uncertain(format!("the probe failed: {error}")),
+                Err(error) => return FaultEvidence::uncertain(format!("the probe failed: {error}")),
             },
             () = changed => {}
         }
     }
-    Evidence::uncertain("other faults changed the network during every probe")
+    FaultEvidence::uncertain("other faults changed the network during every probe")
 }
 
 /// Likewise. A link that has just been healed passes nothing at once until the relay has taken what waited there.
-async fn probe_by_messages(switch: &MessageSwitch) -> Evidence {
+async fn probe_by_messages(switch: &MessageSwitch) -> FaultEvidence {
     let began = Instant::now();
     loop {
         let (expected, carried) = switch.probe_all();
@@ -210,7 +210,7 @@ async fn probe_by_messages(switch: &MessageSwitch) -> Evidence {
     }
 }
 
-fn judge(Expected { cut, open }: &Expected, carried: &BTreeSet<Link>) -> Evidence {
+fn judge(Expected { cut, open }: &Expected, carried: &BTreeSet<Link>) -> FaultEvidence {
     let others = open.len();
     let leaks = cut.intersection(carried).count();
     let carrying = open.intersection(carried).count();
@@ -223,10 +223,10 @@ fn judge(Expected { cut, open }: &Expected, carried: &BTreeSet<Link>) -> Evidenc
             "{dropped} of {cut} cut links dropped probe datagrams, {carrying} of {others} others carried them"
         )
     };
-    Evidence::new(leaks == 0 && carrying == others, text)
+    FaultEvidence::new(leaks == 0 && carrying == others, text)
 }
 
-async fn watch_cut(proxy: &Proxy, period: &Period) -> Evidence {
+async fn watch_cut(proxy: &Proxy, period: &Period) -> FaultEvidence {
     let links: BTreeSet<Link> = period.traffic.keys().copied().collect();
     let count = links.len();
     loop {
@@ -236,7 +236,7 @@ async fn watch_cut(proxy: &Proxy, period: &Period) -> Evidence {
         let waited = period.begun.elapsed();
         if total.forwarded > 0 {
             let text = format!("{} bytes got through {count} cut links", total.forwarded);
-            return Evidence::uncertain(text);
+            return FaultEvidence::uncertain(text);
         }
         let held_by = traffic.values().filter(|traffic| traffic.was_held()).count();
         if waited >= WATCH && (held_by > 0 || waited >= TIMEOUT) {
@@ -257,13 +257,13 @@ async fn watch_cut(proxy: &Proxy, period: &Period) -> Evidence {
                     waited.as_millis()
                 )
             };
-            return Evidence::new(held_by > 0, text);
+            return FaultEvidence::new(held_by > 0, text);
         }
     }
 }
 
 /// A delay or a rate limit shows as soon as anything crosses.
-async fn watch_slowed(proxy: &Proxy, period: &Period) -> Evidence {
+async fn watch_slowed(proxy: &Proxy, period: &Period) -> FaultEvidence {
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
         let traffic = since(proxy, period);
@@ -276,12 +276,12 @@ async fn watch_slowed(proxy: &Proxy, period: &Period) -> Evidence {
                 waited.as_millis(),
                 traffic.len()
             );
-            return Evidence::new(by > 0, text);
+            return FaultEvidence::new(by > 0, text);
         }
     }
 }
 
-async fn watch_healed(proxy: &Proxy, period: &Period) -> Evidence {
+async fn watch_healed(proxy: &Proxy, period: &Period) -> FaultEvidence {
     let lasted = period.begun.elapsed();
     let held = sum(&since(proxy, period));
     let still_cut = proxy.cut();
@@ -299,7 +299,7 @@ async fn watch_healed(proxy: &Proxy, period: &Period) -> Evidence {
         lasted.as_secs_f64()
     );
     if open.is_empty() {
-        return Evidence::new(true, format!("{story}; other faults still cut all of the links"));
+        return FaultEvidence::new(true, format!("{story}; other faults still cut all of the links"));
     }
     loop {
         tokio::time::sleep(POLL_INTERVAL).await;
@@ -311,7 +311,7 @@ async fn watch_healed(proxy: &Proxy, period: &Period) -> Evidence {
                 "{story}; bytes flow again over {flowing} of {} healed links",
                 open.len()
             );
-            return Evidence::new(flowing > 0, text);
+            return FaultEvidence::new(flowing > 0, text);
         }
     }
 }

@@ -9,7 +9,7 @@ use super::message_switch::{MessageSwitch, on_messages};
 use super::netns::Netns;
 use super::switch::Counters;
 use super::udp_prober::Arrivals;
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 /// Datagrams at a time.
 const COUNT: u32 = 24;
@@ -51,7 +51,7 @@ pub(super) async fn probe(
     fault: u64,
     interference: Interference,
     links: &BTreeSet<Link>,
-) -> Evidence {
+) -> FaultEvidence {
     let mut trials = Trials::begin();
     let before = tally(netns, links);
     loop {
@@ -59,20 +59,20 @@ pub(super) async fn probe(
         let open: BTreeSet<Link> = links.difference(&others).copied().collect();
         if open.is_empty() {
             if trials.are_over() {
-                return Evidence::uncertain("other faults cut all of the links");
+                return FaultEvidence::uncertain("other faults cut all of the links");
             }
             tokio::time::sleep(DRAIN).await;
             continue;
         }
         let echoes = match echoes(netns, open, interference).await {
             Ok(echoes) => echoes,
-            Err(error) => return Evidence::uncertain(format!("the probe failed: {error}")),
+            Err(error) => return FaultEvidence::uncertain(format!("the probe failed: {error}")),
         };
         let counted = tally(netns, links) - before;
         let (shows, text) = judge(interference, &echoes);
         let certain = shows && counts(interference, counted);
         if certain || trials.are_over() {
-            return Evidence::new(certain, format!("{text}; the switch: {counted}"));
+            return FaultEvidence::new(certain, format!("{text}; the switch: {counted}"));
         }
     }
 }
@@ -82,7 +82,7 @@ pub(super) async fn probe_messages(
     switch: &MessageSwitch,
     interference: Interference,
     links: &BTreeSet<Link>,
-) -> Evidence {
+) -> FaultEvidence {
     let (mut trials, before) = (Trials::begin(), switch.tally(links));
     let length = if matches!(interference, Interference::Rate(_)) {
         LONG
@@ -101,25 +101,25 @@ pub(super) async fn probe_messages(
             counts(on_messages(interference), counted())
         });
         if shows || trials.are_over() {
-            return Evidence::new(shows, format!("the switch, with probe messages: {}", counted()));
+            return FaultEvidence::new(shows, format!("the switch, with probe messages: {}", counted()));
         }
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
 }
 
 /// Probes whether healed links deliver everything.
-pub(super) async fn probe_clear(netns: &Netns, links: &BTreeSet<Link>) -> Evidence {
+pub(super) async fn probe_clear(netns: &Netns, links: &BTreeSet<Link>) -> FaultEvidence {
     let mut trials = Trials::begin();
     loop {
         let busy: BTreeSet<Link> = netns.in_force().into_keys().chain(netns.down()).collect();
         let clear: BTreeSet<Link> = links.difference(&busy).copied().collect();
         if clear.is_empty() {
-            return Evidence::new(true, "other faults hold all of the links");
+            return FaultEvidence::new(true, "other faults hold all of the links");
         }
         let before = tally(netns, &clear);
         let echoes = match echoes(netns, clear.clone(), Interference::Stall).await {
             Ok(echoes) => echoes,
-            Err(error) => return Evidence::uncertain(format!("the probe failed: {error}")),
+            Err(error) => return FaultEvidence::uncertain(format!("the probe failed: {error}")),
         };
         let counted = tally(netns, &clear) - before;
         let arrived: usize = echoes.values().map(|echo| echo.took.len()).sum();
@@ -138,7 +138,7 @@ pub(super) async fn probe_clear(netns: &Netns, links: &BTreeSet<Link>) -> Eviden
                 format!("the switch: {counted}")
             };
             let text = format!("{arrived} probe datagrams came over {} links; {by}", clear.len());
-            return Evidence::new(certain, text);
+            return FaultEvidence::new(certain, text);
         }
     }
 }
@@ -237,7 +237,7 @@ fn judge(interference: Interference, echoes: &BTreeMap<Link, Arrivals>) -> (bool
 }
 
 /// Connects over each link, and counts the refusals. Every end has a listener, so only a link can refuse.
-pub(super) async fn probe_refusal(netns: &Netns, links: &BTreeSet<Link>) -> Evidence {
+pub(super) async fn probe_refusal(netns: &Netns, links: &BTreeSet<Link>) -> FaultEvidence {
     let links = links - &netns.down();
     let begun: Vec<_> = links.iter().map(|link| netns.start_connect(*link)).collect();
     let mut refused = 0;
@@ -245,7 +245,7 @@ pub(super) async fn probe_refusal(netns: &Netns, links: &BTreeSet<Link>) -> Evid
         refused += usize::from(connected.await.unwrap_or(false));
     }
     let count = links.len();
-    Evidence::new(
+    FaultEvidence::new(
         refused == count,
         format!("on {refused} of {count} links a new connection was refused at once"),
     )

@@ -13,7 +13,7 @@ use partita_virtual_time::{Cut, Fate};
 
 use super::addresses::address;
 use super::link::{Interference, Link, LinkFault, LinkFaults, Share};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 
 /// Linux's least timeout before it sends again.
 const RETRANSMISSION: Duration = Duration::from_millis(200);
@@ -53,11 +53,11 @@ impl VirtualLinks {
     }
 
     /// No byte has another way than through the supervisor, so there is nothing to probe.
-    pub(super) fn evidence(&self) -> Evidence {
+    pub(super) fn evidence(&self) -> FaultEvidence {
         let table = self.faults.lock();
         let (faulty, cut) = (table.in_force().len(), table.cut().len());
         let [cut, disturbed] = [cut, faulty - cut].map(|count| counted(count as u64, "link"));
-        Evidence::new(
+        FaultEvidence::new(
             true,
             format!("Partita carries all bytes, and now cuts {cut} and disturbs {disturbed}"),
         )

@@ -19,7 +19,7 @@ use crate::disk::{
     self, Awaited, Damage, DamageKind, DiskSupport, Extent, Failure, FileCall, FilePattern, Hits, IoFault,
     Loss, Progress, Seen,
 };
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::thread_stall::{StallOptions, StallRecord};
 
 /// For each `fn name(arguments) -> Answer => refused;` this defines a variant of `Request` and of `Response`, a method of
@@ -88,7 +88,7 @@ requests! {
     /// Makes its programs start in the file system of an image. Call it before the first start.
     fn use_root(root: Root) -> ();
     /// Checks that its process runs the selected program.
-    fn probe_program() -> Evidence => Evidence::uncertain;
+    fn probe_program() -> FaultEvidence => FaultEvidence::uncertain;
     /// Waits for a short command on its machine, and returns what that printed. Call it before the first start.
     fn output_of(spec: CommandSpec) -> Result<String, String> => Err;
 
@@ -103,7 +103,7 @@ requests! {
     fn pause() -> Option<i32>;
     fn resume() -> Option<i32>;
     /// Waits until all threads of the process and its children are stopped, or none is.
-    fn probe_pause(pid: i32, stopped: bool) -> Evidence => Evidence::uncertain;
+    fn probe_pause(pid: i32, stopped: bool) -> FaultEvidence => FaultEvidence::uncertain;
     /// Waits until the process and its children are gone. Returns how it ended; `None` on timeout.
     fn wait_for_exit(pid: i32, timeout: Duration) -> Option<ProcessState>;
     /// From now on it may exit for this reason, even after a restart. `None` withdraws the fault's reason.
@@ -150,13 +150,13 @@ requests! {
     /// Moves its processes into a control group, and freezes that.
     fn freeze(fault: u64) -> Result<(), String> => Err;
     /// Waits until the group is frozen.
-    fn probe_freeze(fault: u64) -> Evidence => Evidence::uncertain;
+    fn probe_freeze(fault: u64) -> FaultEvidence => FaultEvidence::uncertain;
     /// Thaws the group, and waits until it is removed.
-    fn thaw(fault: u64) -> Evidence => Evidence::uncertain;
+    fn thaw(fault: u64) -> FaultEvidence => FaultEvidence::uncertain;
     /// Stalls its threads now and then, also after a restart, until the fault is released.
     fn begin_stalls(fault: u64, options: StallOptions) -> Result<(), String> => Err;
     /// Waits for the first stall.
-    fn probe_stalls(fault: u64) -> Evidence => Evidence::uncertain;
+    fn probe_stalls(fault: u64) -> FaultEvidence => FaultEvidence::uncertain;
     /// What its stalls have been so far.
     fn stalls_so_far(fault: u64) -> StallRecord;
     /// Makes stalls more frequent for a while.
@@ -166,8 +166,8 @@ requests! {
     /// Waits until no thread is traced any more.
     fn end_stalls(fault: u64) -> StallRecord;
     /// Limits its processes to little more of a resource than they use.
-    fn lower_limit(fault: u64, resource: Resource) -> Evidence => Evidence::uncertain;
-    fn restore_limit(fault: u64) -> Evidence => Evidence::uncertain;
+    fn lower_limit(fault: u64, resource: Resource) -> FaultEvidence => FaultEvidence::uncertain;
+    fn restore_limit(fault: u64) -> FaultEvidence => FaultEvidence::uncertain;
     /// Ends the fault's throttle, freeze, stalls, limit or watch for new files, without a probe.
     fn release(fault: u64) -> ();
 
@@ -217,9 +217,9 @@ requests! {
     fn remember_files(files: Option<FilePattern>) -> Result<(), OsError> => failed;
     /// Damages one file of its data, while it is down. It may exit because of that.
     fn corrupt_file(fault: u64, kind: DamageKind, files: Option<FilePattern>, seed: u64)
-        -> (Option<Damage>, Evidence) => |why| (None, Evidence::uncertain(why));
+        -> (Option<Damage>, FaultEvidence) => |why| (None, FaultEvidence::uncertain(why));
     /// Undoes the damage, unless the node has written over it. Returns whether nothing is left of it.
-    fn restore_file(damage: Damage) -> (bool, Evidence) => |why| (false, Evidence::uncertain(why));
+    fn restore_file(damage: Damage) -> (bool, FaultEvidence) => |why| (false, FaultEvidence::uncertain(why));
     /// Begins to watch its data, and kills it as soon as a new file appears, or at the timeout.
     fn kill_on_new_file(fault: u64, timeout: Duration) -> Result<(), String> => Err;
     /// Ends that watch, and kills it if that has not happened yet. Returns the new file and the pid.
@@ -231,15 +231,15 @@ requests! {
     /// Waits to find out which of its clocks can be changed. The error says why none can.
     fn changeable_clocks() -> Result<Vec<ClockKind>, String> => Err;
     /// Changes its clocks, also after a restart, and waits until readings show that.
-    fn change_clocks(fault: u64, changes: BTreeMap<ClockKind, ClockFault>) -> Evidence => Evidence::uncertain;
+    fn change_clocks(fault: u64, changes: BTreeMap<ClockKind, ClockFault>) -> FaultEvidence => FaultEvidence::uncertain;
     /// Undoes the fault's changes of these clocks, and waits until they have caught up.
-    fn restore_clocks(fault: u64, kinds: Vec<ClockKind>) -> Evidence => Evidence::uncertain;
+    fn restore_clocks(fault: u64, kinds: Vec<ClockKind>) -> FaultEvidence => FaultEvidence::uncertain;
     /// Its machine's time since boot, in seconds.
     fn uptime() -> i64;
     /// Makes later starts see a time since boot that is this many seconds ahead. `None` withdraws the fault's shift.
     fn shift_uptime(fault: u64, ahead: Option<i64>) -> ();
     /// Checks that its process sees the time since boot that faults ask for.
-    fn probe_uptime() -> Evidence => Evidence::uncertain;
+    fn probe_uptime() -> FaultEvidence => FaultEvidence::uncertain;
 
     /// Undoes all faults, and kills it if that takes a restart. Returns what was done, and why it is not gone if it should be.
     fn heal_all() -> (Vec<String>, Option<OsError>);

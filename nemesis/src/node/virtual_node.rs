@@ -14,7 +14,7 @@ use super::local::describe_offset;
 use super::{LocalNode, Node, ProcessState, Request, Response, Supervised};
 use crate::clock::ClockKind;
 use crate::disk::{Disk, DiskSupport};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::thread_stall::Stalls;
 
 const IMPOSSIBLE: &str = "that is not possible in virtual time";
@@ -66,7 +66,10 @@ impl VirtualNode {
             Request::probe_pause { pid, stopped } => {
                 let state = local.state();
                 let is_so = (state == ProcessState::Paused { pid }) == stopped;
-                Response::probe_pause(Evidence::new(is_so, format!("{name} (pid {pid}) is {state}")))
+                Response::probe_pause(FaultEvidence::new(
+                    is_so,
+                    format!("{name} (pid {pid}) is {state}"),
+                ))
             }
             Request::reset_connections { peers } => {
                 let count = self
@@ -79,7 +82,7 @@ impl VirtualNode {
             Request::changeable_clocks {} => Response::changeable_clocks(Ok(ClockKind::ALL.to_vec())),
             Request::change_clocks { fault, changes } => {
                 self.supervisor().change_clocks(index, fault, &changes);
-                Response::change_clocks(Evidence::new(
+                Response::change_clocks(FaultEvidence::new(
                     true,
                     format!("{name} reads its clocks from Partita"),
                 ))
@@ -91,7 +94,7 @@ impl VirtualNode {
                     .zip(ahead)
                     .filter(|(kind, _)| kinds.contains(kind));
                 let had = |(kind, ahead)| {
-                    Evidence::new(true, format!("{name} had its {}", describe_offset(kind, ahead)))
+                    FaultEvidence::new(true, format!("{name} had its {}", describe_offset(kind, ahead)))
                 };
                 Response::restore_clocks(changed.map(had).collect())
             }
@@ -103,8 +106,8 @@ impl VirtualNode {
             }
             Request::probe_stalls { fault } => {
                 Response::probe_stalls(match stalls(fault).and_then(|it| it.record().first) {
-                    Some(first) => Evidence::new(true, format!("{name}: {first}")),
-                    None => Evidence::uncertain(format!(
+                    Some(first) => FaultEvidence::new(true, format!("{name}: {first}")),
+                    None => FaultEvidence::uncertain(format!(
                         "no thread of {name} was stalled yet: none made a system call"
                     )),
                 })

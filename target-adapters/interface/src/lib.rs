@@ -148,7 +148,7 @@ pub use procedures::{ProcedureCommands, ProcedureFacts, ProcedureStep, StepComma
 pub use recorded_message::{
     ASSERTIONS_VARIABLE, CLIENT_NAMES, LOG_START_FILE, LOG_TIMES, LOST_MESSAGES, MESSAGES, RecordedMessage,
 };
-pub use relay::{MessageCounts, MessageNetwork, MessageStats, Relay, Sent, Step, TwinStatus, Wake};
+pub use relay::{MessageCounts, MessageNetwork, MessageStats, Relay, RelayStep, Sent, TwinStatus, Wake};
 pub use status_observer::{
     ByGroup, Checksum, Contents, Observer, Replica, ReplicaItem, Status, of_only_group,
 };

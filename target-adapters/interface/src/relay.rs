@@ -37,8 +37,8 @@ pub trait Relay: Send + Sync {
 
     /// In [virtual time](crate::Options::virtual_time) a relay has no thread. This reads what the `active` nodes have
     /// written, and carries the messages that are due. The relay calls `wake` when it needs another step before the next is.
-    fn step(&self, _active: &[usize], _wake: &Wake) -> Step {
-        Step::default()
+    fn step(&self, _active: &[usize], _wake: &Wake) -> RelayStep {
+        RelayStep::default()
     }
 
     /// Stops carrying messages, and completes their logs. The nodes' pipes stay open.
@@ -54,7 +54,7 @@ pub type Wake = Arc<dyn Fn() + Send + Sync>;
 /// What a [step](Relay::step) of a relay has done.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
-pub struct Step {
+pub struct RelayStep {
     /// The nodes that may be able to go on: it has written to their standard input, or has made room in their output.
     pub served: Vec<usize>,
     /// The messages that it has taken from nodes.

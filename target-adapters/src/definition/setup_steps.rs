@@ -14,7 +14,7 @@ use super::extract_from_response::{self, Condition};
 use super::member_list::Readability;
 use super::saved_values::{self, Saved};
 use super::transport::Transport;
-use super::validated::{Query, Step};
+use super::validated::{Query, SetupStep};
 use crate::client_skeleton::{OpError, within};
 use crate::{Node, Remark, Role, Target, lock, tcp};
 
@@ -132,7 +132,7 @@ impl DefinedTarget {
 
     async fn advance(
         &self,
-        steps: &[Step],
+        steps: &[SetupStep],
         done: fn(&mut Progress) -> &mut usize,
         cluster: &[Node],
         source: Option<IpAddr>,
@@ -159,7 +159,7 @@ impl DefinedTarget {
     }
 
     /// The node at which a step of the whole cluster is made.
-    fn node_for(&self, step: &Step, cluster: &[Node]) -> usize {
+    fn node_for(&self, step: &SetupStep, cluster: &[Node]) -> usize {
         let roles = self.definition.placeholders.roles;
         let role = step.role.or(self.definition.role_for_steps);
         role.map_or(0, |role| Role::members(roles, role, cluster.len()).start)
@@ -253,7 +253,7 @@ impl DefinedTarget {
 
     async fn attempt(
         &self,
-        step: &Step,
+        step: &SetupStep,
         cluster: &[Node],
         node: usize,
         source: Option<IpAddr>,

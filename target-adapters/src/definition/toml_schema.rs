@@ -470,7 +470,7 @@ pub(super) struct Call {
 /// A step of `bootstrap`, `after_start`, `setup`, `settle` or `after_lost_majority`.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub(super) struct Step {
+pub(super) struct SetupStepTable {
     pub(super) role: Option<Text>,
     pub(super) get: Option<Text>,
     pub(super) put: Option<Text>,

@@ -42,13 +42,13 @@ pub(super) struct Definition {
     /// One for each role; without roles, one for all nodes.
     pub(super) roles: Vec<RoleSpec>,
     /// What is done once, at the first node, before any node is ready.
-    pub(super) bootstrap: Vec<Step>,
+    pub(super) bootstrap: Vec<SetupStep>,
     /// What is done once, when all nodes are ready.
-    pub(super) setup: Vec<Step>,
+    pub(super) setup: Vec<SetupStep>,
     /// What must succeed before the final reads.
-    pub(super) settle: Vec<Step>,
+    pub(super) settle: Vec<SetupStep>,
     /// What an operator does for a cluster that has lost its majority.
-    pub(super) after_lost_majority: Vec<Step>,
+    pub(super) after_lost_majority: Vec<SetupStep>,
     /// The index of the role that gets the steps which name none. Without one, they go to the first node.
     pub(super) role_for_steps: Option<usize>,
     /// These are the [facts](crate::TargetFacts) of the same names.
@@ -126,7 +126,7 @@ pub(super) struct RoleSpec {
     /// The target whose nodes these are, if they are not the user's program.
     pub(super) target: Option<&'static dyn Target>,
     /// What is done after each start of a node.
-    pub(super) after_start: Vec<Step>,
+    pub(super) after_start: Vec<SetupStep>,
     /// When a node counts as ready; by default, when it reports its status.
     pub(super) ready: Option<Ready>,
     pub(super) start_check: Option<StartCheck>,
@@ -146,7 +146,7 @@ pub(super) struct RoleSpec {
 }
 
 /// A step in the life of a cluster.
-pub(super) struct Step {
+pub(super) struct SetupStep {
     /// For messages: `step 2 of [cluster] setup`.
     pub(super) name: String,
     /// The index of the role at whose first node it is made, if it names one.

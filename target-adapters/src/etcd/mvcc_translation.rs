@@ -24,8 +24,8 @@ pub(super) struct Input {
     r#if: Vec<Input>,
     r#mod: Option<i64>,
     version: i64,
-    then: Vec<Step>,
-    r#else: Vec<Step>,
+    then: Vec<TxnStep>,
+    r#else: Vec<TxnStep>,
     watch: u32,
     prev: bool,
     progress: bool,
@@ -35,7 +35,7 @@ pub(super) struct Input {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "lowercase")]
-enum Step {
+enum TxnStep {
     Put(Input),
     Delete(Input),
     Range(Input),
@@ -66,7 +66,7 @@ impl Input {
         self.then
             .iter()
             .chain(&self.r#else)
-            .all(|step| matches!(step, Step::Range(_)))
+            .all(|step| matches!(step, TxnStep::Range(_)))
     }
 
     /// Whether it is a transaction that only compares.
@@ -167,18 +167,18 @@ impl Namespace {
             mod_revision: test.r#mod,
             value: None,
         };
-        let step = |step: &Step| {
+        let step = |step: &TxnStep| {
             let mut op = RequestOp::default();
             match step {
-                Step::Put(input) => op.put = Some(self.put(input)),
-                Step::Delete(input) => op.delete = Some(self.delete(input)),
-                Step::Range(input) => op.range = Some(self.range(input, reads)),
+                TxnStep::Put(input) => op.put = Some(self.put(input)),
+                TxnStep::Delete(input) => op.delete = Some(self.delete(input)),
+                TxnStep::Range(input) => op.range = Some(self.range(input, reads)),
             }
             op
         };
         // Without a linearizable read among its steps, a node answers a transaction from its own state.
         let any_read = input.has_no_steps().then(|| {
-            Step::Range(Input {
+            TxnStep::Range(Input {
                 key: "\0".into(),
                 ..Input::default()
             })

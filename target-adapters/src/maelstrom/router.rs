@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use partita_target::{Sent, Step};
+use partita_target::{RelayStep, Sent};
 use serde_json::Value as Json;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::time::Instant;
@@ -181,8 +181,8 @@ impl Router {
         have_written: &[usize],
         commands: &Receiver<Command>,
         buffer: &mut [u8],
-    ) -> io::Result<Option<Step>> {
-        let mut step = Step::default();
+    ) -> io::Result<Option<RelayStep>> {
+        let mut step = RelayStep::default();
         for &node in have_written {
             // A node in virtual time does not write meanwhile, and may have ended.
             while self.read(node, buffer) && self.sent.is_some() {

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, OnceLock, mpsc};
 use std::thread::JoinHandle;
 
-use partita_target::{Step, Wake};
+use partita_target::{RelayStep, Wake};
 use serde_json::Value as Json;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
@@ -183,11 +183,11 @@ impl Relay for MaelstromRelay {
         self.reads_have_effects.load(Relaxed)
     }
 
-    fn step(&self, active: &[usize], wake: &Wake) -> Step {
+    fn step(&self, active: &[usize], wake: &Wake) -> RelayStep {
         self.wake.get_or_init(|| Arc::clone(wake));
         let mut driver = lock(&self.driver);
         let Some(Driver::Cluster(commands, buffer, carried @ Ok(()))) = &mut *driver else {
-            return Step::default();
+            return RelayStep::default();
         };
         let step = lock(&self.router).step(active, commands, buffer);
         step.map_err(|error| *carried = Err(error))

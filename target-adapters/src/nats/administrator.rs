@@ -11,7 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use super::connection::{Connection, OPERATOR, Reply};
 use super::errors::{Ack, parse_ack};
-use super::membership::{Reports, Step};
+use super::membership::{MembershipStep, Reports};
 use super::server_names::ServerNames;
 use super::{ApiError, STREAM, monitoring};
 use crate::client_skeleton::within;
@@ -113,15 +113,15 @@ impl NatsAdministrator {
     }
 
     /// Takes the steps of a change of members until it is done, or the time is over.
-    async fn follow(&self, node: usize, next: impl Fn(&Reports<'_>, &str) -> Step) -> Changed {
+    async fn follow(&self, node: usize, next: impl Fn(&Reports<'_>, &str) -> MembershipStep) -> Changed {
         let (name, began) = (self.names.current(&self.cluster[node]), Instant::now());
         let (mut may_take_effect, mut has_refilled) = (false, false);
         loop {
             let step = next(&self.reports().await, &name);
             let changed = match step {
-                Step::Done => return Changed::Done,
-                Step::Wait(why) => Changed::Rejected(why.into()),
-                Step::Refill(at) => {
+                MembershipStep::Done => return Changed::Done,
+                MembershipStep::Wait(why) => Changed::Rejected(why.into()),
+                MembershipStep::Refill(at) => {
                     // The leader gets the first chance to do that by itself.
                     if began.elapsed() >= self.timeout / 2 && !std::mem::replace(&mut has_refilled, true) {
                         let subject = format!("$JS.API.STREAM.UPDATE.{STREAM}");
@@ -130,12 +130,12 @@ impl NatsAdministrator {
                     }
                     Changed::Rejected("the server has joined, but has no replica of the stream".into())
                 }
-                Step::RemoveServer(at, server) => {
+                MembershipStep::RemoveServer(at, server) => {
                     let request = json!({ "peer": server }).to_string();
                     let asked = self.ask(at, Some(OPERATOR), "$JS.API.SERVER.REMOVE", &request);
                     asked.await.map_or_else(|changed| changed, proposed)
                 }
-                Step::RemovePeer(at, server) => {
+                MembershipStep::RemovePeer(at, server) => {
                     let request = json!({ "peer": server }).to_string();
                     let subject = format!("$JS.API.STREAM.PEER.REMOVE.{STREAM}");
                     // The server has left the other group, so even a refusal does not mean that nothing has happened.

@@ -9,7 +9,7 @@ use super::server_names::node_of;
 use crate::Node;
 
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Step {
+pub(super) enum MembershipStep {
     Done,
     Wait(&'static str),
     /// Ask the leader of all servers, at this node, to remove the server of this name.
@@ -54,28 +54,28 @@ impl Reports<'_> {
     }
 
     /// The step towards a cluster without `node`, whose server has this name.
-    pub(super) fn to_remove(&self, node: usize, name: &str) -> Step {
+    pub(super) fn to_remove(&self, node: usize, name: &str) -> MembershipStep {
         let Some((at, servers)) = self.meta_leader() else {
-            return Step::Wait("the servers have no leader");
+            return MembershipStep::Wait("the servers have no leader");
         };
         let is_other = |server: &str| node_of(self.cluster, server).is_some_and(|other| other != node);
         if servers.servers().any(|server| server == name) {
             let Some((_, stream)) = self.stream_leader() else {
-                return Step::Wait("the stream has no leader");
+                return MembershipStep::Wait("the stream has no leader");
             };
             let current = stream.replicas.iter().filter(|replica| replica.current);
             let copies = current.map(|replica| &replica.name).chain([&stream.leader]);
             // NATS would remove even the last good copy. It leaves that to the operator.
             return match self.is_majority(copies.filter(|server| is_other(server)).count()) {
-                true => Step::RemoveServer(at, name.to_owned()),
-                false => Step::Wait("too few other replicas are up to date"),
+                true => MembershipStep::RemoveServer(at, name.to_owned()),
+                false => MembershipStep::Wait("too few other replicas are up to date"),
             };
         }
         if servers
             .servers()
             .any(|server| node_of(self.cluster, server).is_none())
         {
-            return Step::Wait("the leader does not know all servers by name");
+            return MembershipStep::Wait("the leader does not know all servers by name");
         }
         let others = self
             .by_node
@@ -85,28 +85,28 @@ impl Reports<'_> {
         let streams = others.filter_map(|(_, report)| report.as_ref()?.stream());
         let without = streams.filter(|stream| stream.cluster.servers().all(is_other));
         match self.is_majority(without.count()) {
-            true => Step::Done,
-            false => Step::RemovePeer(at, name.to_owned()),
+            true => MembershipStep::Done,
+            false => MembershipStep::RemovePeer(at, name.to_owned()),
         }
     }
 
     /// The step towards a stream with a replica at `node`, whose server has this name.
-    pub(super) fn to_add(&self, node: usize, name: &str) -> Step {
+    pub(super) fn to_add(&self, node: usize, name: &str) -> MembershipStep {
         let (Some((at, servers)), Some((_, stream))) = (self.meta_leader(), self.stream_leader()) else {
-            return Step::Wait("the servers or the stream have no leader");
+            return MembershipStep::Wait("the servers or the stream have no leader");
         };
         // A server that was removed while it was joining may have got in afterwards.
         let is_former = |server: &&str| *server != name && node_of(self.cluster, server) == Some(node);
         if let Some(former) = servers.servers().find(is_former) {
-            Step::RemoveServer(at, former.to_owned())
+            MembershipStep::RemoveServer(at, former.to_owned())
         } else if let Some(former) = stream.servers().find(is_former) {
-            Step::RemovePeer(at, former.to_owned())
+            MembershipStep::RemovePeer(at, former.to_owned())
         } else if stream.servers().any(|server| server == name) {
-            Step::Done
+            MembershipStep::Done
         } else if servers.servers().any(|server| server == name) {
-            Step::Refill(at)
+            MembershipStep::Refill(at)
         } else {
-            Step::Wait("the server has not joined")
+            MembershipStep::Wait("the server has not joined")
         }
     }
 }
@@ -139,26 +139,32 @@ mod tests {
     fn a_removal_keeps_a_majority_of_good_copies_and_ends_when_both_groups_show_it() {
         let cluster = crate::tests::cluster();
         let step = |servers, stream| reports(&cluster, servers, stream).to_remove(2, "n3");
-        assert_eq!(step("n2 n3", "n2 n3!"), Step::RemoveServer(0, "n3".into()));
-        assert!(matches!(step("n2 n3", "n2! n3"), Step::Wait(_)));
-        assert!(matches!(step("n2 unknown", "n2"), Step::Wait(_)));
+        assert_eq!(
+            step("n2 n3", "n2 n3!"),
+            MembershipStep::RemoveServer(0, "n3".into())
+        );
+        assert!(matches!(step("n2 n3", "n2! n3"), MembershipStep::Wait(_)));
+        assert!(matches!(step("n2 unknown", "n2"), MembershipStep::Wait(_)));
         for stream in ["n2 n3", "n2 unknown"] {
-            assert_eq!(step("n2", stream), Step::RemovePeer(0, "n3".into()));
+            assert_eq!(step("n2", stream), MembershipStep::RemovePeer(0, "n3".into()));
         }
-        assert_eq!(step("n2", "n2"), Step::Done);
+        assert_eq!(step("n2", "n2"), MembershipStep::Done);
     }
 
     #[test]
     fn a_node_is_added_when_the_stream_has_it_under_its_new_name_only() {
         let cluster = crate::tests::cluster();
         let step = |servers, stream| reports(&cluster, servers, stream).to_add(2, "n3~2");
-        assert!(matches!(step("n2", "n2"), Step::Wait(_)));
-        assert_eq!(step("n2 n3~2", "n2"), Step::Refill(0));
+        assert!(matches!(step("n2", "n2"), MembershipStep::Wait(_)));
+        assert_eq!(step("n2 n3~2", "n2"), MembershipStep::Refill(0));
         assert_eq!(
             step("n2 n3~1 n3~2", "n2 n3~1"),
-            Step::RemoveServer(0, "n3~1".into())
+            MembershipStep::RemoveServer(0, "n3~1".into())
         );
-        assert_eq!(step("n2 n3~2", "n2 n3~1"), Step::RemovePeer(0, "n3~1".into()));
-        assert_eq!(step("n2 n3~2", "n2 n3~2"), Step::Done);
+        assert_eq!(
+            step("n2 n3~2", "n2 n3~1"),
+            MembershipStep::RemovePeer(0, "n3~1".into())
+        );
+        assert_eq!(step("n2 n3~2", "n2 n3~2"), MembershipStep::Done);
     }
 }

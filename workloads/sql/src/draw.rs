@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use partita_sql_checker::{Kind, SESSIONS, State, Step, TestCase};
+use partita_sql_checker::{Kind, SESSIONS, SqlStep, State, TestCase};
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand_chacha::ChaCha8Rng;
@@ -92,7 +92,7 @@ fn filling(rng: &mut ChaCha8Rng, tables: usize, keys: u8, columns: &[&'static st
 #[derive(Default)]
 pub(crate) struct Family {
     start: TestCase,
-    transactions: Vec<Vec<Step>>,
+    transactions: Vec<Vec<SqlStep>>,
     /// What each statement was spelled from.
     pub(crate) fillings: BTreeMap<Arc<str>, Filling>,
     played: BTreeSet<(Vec<usize>, Vec<usize>)>,
@@ -150,7 +150,7 @@ impl Family {
             ..Self::default()
         };
         for _ in 0..TRANSACTIONS {
-            let mut body: Vec<Step> = Vec::new();
+            let mut body: Vec<SqlStep> = Vec::new();
             let mut earlier: Option<Filling> = None;
             for _ in 0..pick(rng, &[1, 1, 1, 2, 2, 2, 2, 2, 2, 3, 3, 4]) {
                 if let Some(read) = body.iter().find(|step| step.kind == Kind::Read)
@@ -262,7 +262,7 @@ impl Family {
                         Kind::Commit if rng.random_bool(0.04) => {
                             test_case.steps.push(bare(session, Kind::Rollback, "ROLLBACK"))
                         }
-                        _ => test_case.steps.push(Step {
+                        _ => test_case.steps.push(SqlStep {
                             session,
                             ..step.clone()
                         }),

@@ -8,7 +8,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use partita_history::Value;
-use partita_sql_checker::{Answer, Kind, Record, SESSIONS, Step, with_tables};
+use partita_sql_checker::{Answer, Kind, Record, SESSIONS, SqlStep, with_tables};
 
 use crate::forms::Meaning;
 use crate::server::{Server, answers};
@@ -55,7 +55,7 @@ struct Player<'a> {
     server: &'a mut Server,
     record: &'a mut Record,
     pace: Pace,
-    unsent: Vec<Step>,
+    unsent: Vec<SqlStep>,
     pending: [Option<Request>; SESSIONS],
     open: [bool; SESSIONS],
     /// How many transactions have had no error.
@@ -127,7 +127,7 @@ impl Player<'_> {
             .iter()
             .position(|step| self.pending[step.session].is_none())?;
         let session = self.unsent[from].session;
-        let joins = |step: &&Step| {
+        let joins = |step: &&SqlStep| {
             step.session == session
                 && match step.kind {
                     Kind::Commit => self.pace.batches_commits,

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use partita_sql_checker::{Outcome, Progress, Record, Replay, State, TestCase, Verdict, judge, progress};
+use partita_sql_checker::{
+    Progress, Record, Replay, ReplayOutcome, State, TestCase, Verdict, judge, progress,
+};
 
 use crate::Failure;
 use crate::forms::Meaning;
@@ -15,7 +17,7 @@ type Statements = Vec<Arc<str>>;
 #[derive(Default)]
 pub(crate) struct Replays {
     schema: Vec<String>,
-    known: BTreeMap<Statements, BTreeMap<State, Arc<Outcome>>>,
+    known: BTreeMap<Statements, BTreeMap<State, Arc<ReplayOutcome>>>,
 }
 
 /// A session's begin and its lasting steps.
@@ -63,7 +65,7 @@ impl Replays {
                         Some(gave) => gave.clone(),
                         None => Arc::new(alone(server, &record.life, session, &on, false).await?),
                     };
-                    if !matches!(*gave, Outcome::Failed(_)) {
+                    if !matches!(*gave, ReplayOutcome::Failed(_)) {
                         known.insert(on.clone(), gave.clone());
                     }
                     record.replays.push(Replay { session, on, gave });
@@ -108,7 +110,7 @@ async fn alone(
     session: Option<usize>,
     on: &State,
     backwards: bool,
-) -> Result<Outcome, Failure> {
+) -> Result<ReplayOutcome, Failure> {
     server.make_tables(test_case).await?;
     if server.load(on, backwards).await.is_err() {
         // Only empty tables show that the error is due to these rows.
@@ -122,14 +124,14 @@ async fn alone(
         }
         match server.load(on, backwards).await {
             Err(Failure::Error(error)) if server.forms.means(&error, Meaning::Constraint) => {
-                return Ok(Outcome::Impossible(error));
+                return Ok(ReplayOutcome::Impossible(error));
             }
             other => other?,
         }
     }
     let mut sql = statements(test_case, session);
     if sql.is_empty() {
-        return Ok(Outcome::Done(Vec::new(), on.clone()));
+        return Ok(ReplayOutcome::Done(Vec::new(), on.clone()));
     }
     let body = 1..sql.len();
     sql.extend(["COMMIT"].iter().chain(server.reads()).map(|&sql| Arc::from(sql)));
@@ -137,16 +139,16 @@ async fn alone(
     match server.run(server.keeper, &sql).await {
         Ok(mut answers) => {
             let after = server.note_rows(&mut answers)?;
-            Ok(Outcome::Done(answers.drain(body).collect(), after))
+            Ok(ReplayOutcome::Done(answers.drain(body).collect(), after))
         }
         Err(Failure::Error(error)) => {
             server.roll_back().await?;
             if server.forms.means(&error, Meaning::Constraint) {
-                return Ok(Outcome::Refused(error));
+                return Ok(ReplayOutcome::Refused(error));
             }
             // Its commit may still take effect.
             server.schema = None;
-            Ok(Outcome::Failed(error))
+            Ok(ReplayOutcome::Failed(error))
         }
         Err(broken) => Err(broken),
     }

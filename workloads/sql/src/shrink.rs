@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use partita_sql_checker::{Kind, Level, Record, SESSIONS, Step, TestCase, Verdict, judge};
+use partita_sql_checker::{Kind, Level, Record, SESSIONS, SqlStep, TestCase, Verdict, judge};
 
 use crate::Later;
 use crate::draw::Family;
@@ -231,7 +231,7 @@ impl Shrinker<'_> {
 
     /// Swaps neighbouring runs of steps where that saves a change of terminals.
     fn fewer_turns(&self) -> Vec<TestCase> {
-        let same = |a: &Step, b: &Step| a.session == b.session;
+        let same = |a: &SqlStep, b: &SqlStep| a.session == b.session;
         let runs: Vec<_> = self.best.steps.chunk_by(same).collect();
         let swapped = (1..runs.len()).map(|at| {
             let mut runs = runs.clone();
@@ -289,8 +289,8 @@ impl Shrinker<'_> {
             }
             for new in forms.steps(form, condition, &filling) {
                 self.fillings.entry(new.sql.clone()).or_insert(filling);
-                let put = |old: &mut Step| {
-                    *old = Step {
+                let put = |old: &mut SqlStep| {
+                    *old = SqlStep {
                         session: old.session,
                         ..new.clone()
                     }

@@ -1,6 +1,6 @@
 //! Fills the holes of forms.
 
-use partita_sql_checker::{Kind, Step, TestCase};
+use partita_sql_checker::{Kind, SqlStep, TestCase};
 
 use crate::forms::{Form, Forms, Part, fill};
 
@@ -60,8 +60,8 @@ impl Filling {
 }
 
 /// A step that has no form.
-pub(crate) fn bare(session: usize, kind: Kind, sql: &str) -> Step {
-    Step {
+pub(crate) fn bare(session: usize, kind: Kind, sql: &str) -> SqlStep {
+    SqlStep {
         session,
         kind,
         sql: sql.into(),
@@ -71,7 +71,7 @@ pub(crate) fn bare(session: usize, kind: Kind, sql: &str) -> Step {
 
 impl Forms {
     /// The step of a form, or the two of a savepoint, for session 0.
-    pub(crate) fn steps(&self, form: &Form, condition: &Form, filling: &Filling) -> Vec<Step> {
+    pub(crate) fn steps(&self, form: &Form, condition: &Form, filling: &Filling) -> Vec<SqlStep> {
         let Part::Step(kind) = form.part else {
             return Vec::new();
         };
@@ -82,7 +82,7 @@ impl Forms {
         let sql = filling.fill(&form.sql, &condition.sql);
         let steps = sql.split(';').zip([kind, Kind::Undo]);
         steps
-            .map(|(sql, kind)| Step {
+            .map(|(sql, kind)| SqlStep {
                 forms: forms.as_str().into(),
                 ..bare(0, kind, sql.trim())
             })

@@ -17,7 +17,7 @@ const AFTER_ERROR_MS: u64 = 400;
 const DELETE_MS: u64 = 100;
 
 /// What a writer is to do.
-pub(super) enum Step {
+pub(super) enum WriterStep {
     Any,
     Read,
     Delete,
@@ -44,14 +44,14 @@ pub(super) struct CompactionCycle {
 }
 
 impl CompactionCycle {
-    pub(super) fn next(&mut self, process: u64, now: u64, rng: &mut Random) -> Step {
+    pub(super) fn next(&mut self, process: u64, now: u64, rng: &mut Random) -> WriterStep {
         let rests = self.has_compacted && now < self.held_until;
         let (phase, lengths, step): (_, &[u64], _) = match self.phase {
-            Phase::Busy if now < self.until || rests => return Step::Any,
-            _ if now < self.until => return Step::Read,
-            Phase::Busy => (Phase::Deleting(process), &[DELETE_MS], Step::Delete),
-            Phase::Deleting(_) => (Phase::Quiet, &QUIET_MS, Step::Compact),
-            Phase::Quiet => (Phase::Busy, &BUSY_MS, Step::Any),
+            Phase::Busy if now < self.until || rests => return WriterStep::Any,
+            _ if now < self.until => return WriterStep::Read,
+            Phase::Busy => (Phase::Deleting(process), &[DELETE_MS], WriterStep::Delete),
+            Phase::Deleting(_) => (Phase::Quiet, &QUIET_MS, WriterStep::Compact),
+            Phase::Quiet => (Phase::Busy, &BUSY_MS, WriterStep::Any),
         };
         self.phase = phase;
         self.until = now + lengths.choose(rng).map_or(0, |length| length * MS);

@@ -16,7 +16,7 @@ use super::spelling::Spelling;
 
 /// One step of a test case.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Step<Fault> {
+pub enum DrawnStep<Fault> {
     /// A call, or a clean reopen.
     Call(Op),
     /// A fault, which the caller has drawn.
@@ -91,7 +91,7 @@ pub fn draw<Fault>(
     maintenance: &[&str],
     mut fault: impl FnMut(&mut Random) -> Option<Fault>,
     rng: &mut Random,
-) -> Vec<Step<Fault>> {
+) -> Vec<DrawnStep<Fault>> {
     let offered = offer.functions;
     // A stream of its own, so that a seed gives much the same test cases with and without `key_size` and `binary_keys`.
     let of_keys = &mut random(rng.clone().random(), "keys");
@@ -146,12 +146,12 @@ pub fn draw<Fault>(
         let f = test_case.mix.function(rng);
         let empties = matches!(f, "clear" | "drop-space");
         if let Some(keyed) = &mut keyed {
-            test_case.steps.extend(keyed.next().map(Step::Call));
+            test_case.steps.extend(keyed.next().map(DrawnStep::Call));
         } else if let Some(op) = bulk
             .as_mut()
             .and_then(|it| it.next(&mut test_case.mix, &first_space, rng))
         {
-            test_case.steps.push(Step::Call(op));
+            test_case.steps.push(DrawnStep::Call(op));
         } else if !empties
             || bulk.is_none() && (calls < CALLS_PER_MIX || rng.random_ratio(10, CALLS_PER_CLEAR))
         {
@@ -159,7 +159,9 @@ pub fn draw<Fault>(
         }
         for (&name, &percent) in maintenance.iter().zip(&maintenance_percents) {
             if rng.random_ratio(percent, 100) {
-                test_case.steps.push(Step::Call(call(MAINTAIN, [name.into()])));
+                test_case
+                    .steps
+                    .push(DrawnStep::Call(call(MAINTAIN, [name.into()])));
             }
         }
         for _ in restarts.iter().filter(|&&at| at == number) {
@@ -167,13 +169,13 @@ pub fn draw<Fault>(
             test_case.end_snapshots(|_| true);
             test_case
                 .steps
-                .push(fault(rng).map_or(Step::Call(call(REOPEN, [])), Step::Fault));
+                .push(fault(rng).map_or(DrawnStep::Call(call(REOPEN, [])), DrawnStep::Fault));
         }
     }
     test_case.end_snapshots(|_| true);
     test_case
         .steps
-        .push(fault(rng).map_or(Step::Call(call(REOPEN, [])), Step::Fault));
+        .push(fault(rng).map_or(DrawnStep::Call(call(REOPEN, [])), DrawnStep::Fault));
     test_case.steps
 }
 
@@ -187,7 +189,7 @@ struct Drawn<Fault> {
     snapshots: Vec<i64>,
     last_snapshot: i64,
     scans_snapshots: bool,
-    steps: Vec<Step<Fault>>,
+    steps: Vec<DrawnStep<Fault>>,
 }
 
 impl<Fault> Drawn<Fault> {
@@ -202,7 +204,8 @@ impl<Fault> Drawn<Fault> {
         if !self.existing.contains(&space) || f == "create-space" {
             self.end_snapshots(|_| true);
             self.existing.insert(space.clone());
-            self.steps.push(Step::Call(call("create-space", [space.clone()])));
+            self.steps
+                .push(DrawnStep::Call(call("create-space", [space.clone()])));
         }
         let (f, snapshot) = match (f, self.snapshots.choose(rng)) {
             ("create-space", _) | ("release", None) => return,
@@ -217,7 +220,7 @@ impl<Fault> Drawn<Fault> {
         let existing = Vec::from_iter(self.existing.iter().filter(|it| !it.is_null()).cloned());
         let op = self.mix.call(f, &space, &existing, snapshot, rng);
         self.end_snapshots(|it| matches!(f, "clear" | "drop-space") || f == "release" && it == snapshot);
-        self.steps.push(Step::Call(op));
+        self.steps.push(DrawnStep::Call(op));
         if f == "drop-space" {
             self.existing.remove(&space);
             self.dropped.insert(space);
@@ -231,8 +234,9 @@ impl<Fault> Drawn<Fault> {
                 .spaces
                 .iter()
                 .filter(|it| self.scans_snapshots && self.existing.contains(it));
-            self.steps
-                .extend(spaces.map(|it| Step::Call(call("snapshot-scan", [it.clone(), snapshot.into()]))));
+            self.steps.extend(
+                spaces.map(|it| DrawnStep::Call(call("snapshot-scan", [it.clone(), snapshot.into()]))),
+            );
         }
     }
 }
@@ -251,8 +255,8 @@ mod tests {
         };
         let steps = draw(offer, &["flush"], |_| None::<()>, &mut random(seed, "life"));
         let calls = steps.into_iter().map(|step| match step {
-            Step::Call(op) => op,
-            Step::Fault(()) => unreachable!("none is drawn"),
+            DrawnStep::Call(op) => op,
+            DrawnStep::Fault(()) => unreachable!("none is drawn"),
         });
         calls.collect()
     }

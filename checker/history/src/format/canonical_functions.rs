@@ -19,7 +19,7 @@ pub(super) fn canonical(name: &str) -> &str {
 
 /// What is known of the operations of one function.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Evidence {
+pub(super) struct FunctionUsage {
     pub(super) name: String,
     /// Whether any had an argument, and any a result.
     pub(super) has_input: bool,
@@ -37,21 +37,21 @@ const NUMBERED: [&str; 3] = ["read", "write", "append"];
 /// # Errors
 /// A description, if functions are numbers that don't clearly match [`NUMBERED`].
 pub(super) fn names(
-    functions: &[Evidence],
+    functions: &[FunctionUsage],
     configured: &Functions,
 ) -> Result<(Vec<String>, Option<String>), String> {
-    let is_number = |function: &Evidence| {
+    let is_number = |function: &FunctionUsage| {
         configured.get(&function.name).is_none()
             && (function.name.parse::<f64>().is_ok() || matches!(function.name.as_str(), "true" | "false"))
     };
-    let numbers: Vec<&Evidence> = functions.iter().filter(|function| is_number(function)).collect();
-    let guess = |function: &Evidence| {
+    let numbers: Vec<&FunctionUsage> = functions.iter().filter(|function| is_number(function)).collect();
+    let guess = |function: &FunctionUsage| {
         NUMBERED
             .iter()
             .enumerate()
             .find(|(n, _)| n.to_string() == function.name)
     };
-    let fits = |function: &&Evidence| match guess(function) {
+    let fits = |function: &&FunctionUsage| match guess(function) {
         Some((_, &"read")) => !function.has_input,
         Some((_, &"write")) => !function.has_output,
         Some(_) => !function.has_output && function.is_text,
@@ -108,8 +108,8 @@ pub(super) fn names(
 mod tests {
     use super::*;
 
-    fn function(name: &str, has_input: bool, has_output: bool) -> Evidence {
-        Evidence {
+    fn function(name: &str, has_input: bool, has_output: bool) -> FunctionUsage {
+        FunctionUsage {
             name: name.to_owned(),
             has_input,
             has_output,

@@ -7,7 +7,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::{History, OpId};
 
 #[derive(Clone, Copy)]
-struct Step {
+struct LoggedEvent {
     position: u32,
     time: u64,
     process: u32,
@@ -23,7 +23,7 @@ impl History {
         let mut steps = Vec::new();
         for (id, it) in self.operations().enumerate() {
             let moments = [it.invoked].into_iter().chain(it.completed).zip([false, true]);
-            steps.extend(moments.map(|(at, is_end)| Step {
+            steps.extend(moments.map(|(at, is_end)| LoggedEvent {
                 position: at.position,
                 time: at.time,
                 process: self.process[id],
@@ -70,7 +70,7 @@ impl History {
         ));
     }
 
-    fn rearrange(&mut self, steps: &[Step]) {
+    fn rearrange(&mut self, steps: &[LoggedEvent]) {
         for (position, step) in (0..).zip(steps) {
             let column = if step.is_end {
                 &mut self.completed

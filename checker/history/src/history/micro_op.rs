@@ -3,14 +3,14 @@
 use std::borrow::Cow;
 use std::fmt;
 
-use super::value_store::{self, APPEND, FUNCTIONS, Step, ValueStore};
+use super::value_store::{self, APPEND, FUNCTIONS, PackedMicroOp, ValueStore};
 use crate::Value;
 
 /// One step of a transaction, as in Elle: `["r", key, value]` (or `read`), `["w", key, value]` (or `write`), or
 /// `["append", key, element]`. A read may lack its value.
 #[derive(Clone, Copy)]
 pub struct MicroOp<'a> {
-    step: Step,
+    step: PackedMicroOp,
     store: &'a ValueStore,
 }
 
@@ -84,7 +84,7 @@ impl fmt::Display for MicroOp<'_> {
 /// The micro-operations of a transaction, in order.
 #[derive(Clone)]
 pub struct MicroOps<'a> {
-    steps: std::slice::Iter<'a, Step>,
+    steps: std::slice::Iter<'a, PackedMicroOp>,
     store: &'a ValueStore,
 }
 
@@ -101,7 +101,7 @@ impl<'a> MicroOps<'a> {
     }
 
     #[inline]
-    fn view(&self, step: Option<&Step>) -> Option<MicroOp<'a>> {
+    fn view(&self, step: Option<&PackedMicroOp>) -> Option<MicroOp<'a>> {
         let store = self.store;
         step.map(|&step| MicroOp { step, store })
     }

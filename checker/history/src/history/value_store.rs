@@ -26,7 +26,7 @@ const NO_LIST: u32 = (1 << LENGTH_BITS) - 1;
 
 /// A packed micro-operation.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Step {
+pub(super) struct PackedMicroOp {
     pub(super) key: u32,
     /// The number of its value, or of its shared list; [`ABSENT`] for a read that is written without a value.
     value: u32,
@@ -34,10 +34,10 @@ pub(super) struct Step {
     shape: u32,
 }
 
-impl Step {
-    fn new(f: u32, key: u32, (value, length): (u32, u32)) -> Step {
+impl PackedMicroOp {
+    fn new(f: u32, key: u32, (value, length): (u32, u32)) -> PackedMicroOp {
         let shape = f << LENGTH_BITS | length;
-        Step { key, value, shape }
+        PackedMicroOp { key, value, shape }
     }
 
     #[inline]
@@ -86,7 +86,7 @@ struct Packed {
 pub(super) struct ValueStore {
     pub(super) interner: Interner,
     packed: Vec<Packed>,
-    steps: Vec<Step>,
+    steps: Vec<PackedMicroOp>,
     lists: Vec<Vec<Value>>,
     /// For each key, the list that its last read was a prefix of.
     last_list: FxHashMap<u32, u32>,
@@ -108,7 +108,7 @@ impl ValueStore {
                 Some(Value::List(read)) if is_read(f) => self.share(key, read, Value::eq, Value::clone)?,
                 Some(value) => (self.interner.number(value)?, NO_LIST),
             };
-            self.steps.push(Step::new(f, key, value));
+            self.steps.push(PackedMicroOp::new(f, key, value));
         }
         self.end_transaction(first)
     }
@@ -179,7 +179,7 @@ impl ValueStore {
                 }
                 _ => (self.intern_tokens(&mut tokens)?, NO_LIST),
             };
-            self.steps.push(Step::new(f, key, value));
+            self.steps.push(PackedMicroOp::new(f, key, value));
         }
         Some(())
     }
@@ -238,7 +238,7 @@ impl ValueStore {
 
     /// The steps of a packed transaction.
     #[inline]
-    pub(super) fn steps(&self, number: u32) -> Option<&[Step]> {
+    pub(super) fn steps(&self, number: u32) -> Option<&[PackedMicroOp]> {
         let packed = self.packed.get(number.checked_sub(PACKED)? as usize)?;
         Some(&self.steps[packed.first as usize..packed.end as usize])
     }
@@ -259,7 +259,7 @@ impl ValueStore {
     }
 
     fn tree<'s>(&'s self, packed: &'s Packed) -> &'s Value {
-        let unpack = |&step: &Step| {
+        let unpack = |&step: &PackedMicroOp| {
             let f = FUNCTIONS[step.f() as usize].into();
             let key = self.interner.get(step.key).clone();
             Value::List(match step.value {
@@ -275,13 +275,13 @@ impl ValueStore {
 
     /// The list that a step read.
     #[inline]
-    pub(super) fn list_of(&self, step: Step) -> Option<&[Value]> {
+    pub(super) fn list_of(&self, step: PackedMicroOp) -> Option<&[Value]> {
         let length = Some(step.shape & NO_LIST).filter(|&length| length != NO_LIST)?;
         Some(&self.lists[step.value as usize][..length as usize])
     }
 
     /// What a step wrote or read.
-    pub(super) fn value_of(&self, step: Step) -> Cow<'_, Value> {
+    pub(super) fn value_of(&self, step: PackedMicroOp) -> Cow<'_, Value> {
         match step.number() {
             Some(number) => Cow::Borrowed(self.interner.get(number)),
             None => Cow::Owned(Value::List(self.list_of(step).unwrap_or_default().to_vec())),

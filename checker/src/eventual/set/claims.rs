@@ -4,11 +4,11 @@ use partita_history::OpId;
 
 use super::{FAILED, LOST, RETURNED, Set, TWICE, Wrong, Wrongs};
 use crate::eventual::claim::{Claim, Missing, Noun};
-use crate::eventual::evidence::Evidence;
+use crate::eventual::evidence::ConvergenceEvidence;
 
 impl<'h> Set<'h, '_> {
     /// Explains the first element, and names some of the others.
-    pub(super) fn report(&self, all: &Wrongs<'h>, evidence: &mut Evidence<'h>) {
+    pub(super) fn report(&self, all: &Wrongs<'h>, evidence: &mut ConvergenceEvidence<'h>) {
         let Some((&Wrong { place, earlier, read }, others)) = all.first.split_first() else {
             return;
         };

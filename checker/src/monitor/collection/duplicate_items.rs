@@ -10,7 +10,7 @@
 use rustc_hash::FxHashMap;
 
 use super::item_table::{Failure, ItemTable};
-use super::{Kind, NONE, Operation, Step, crashed_removals};
+use super::{CollectionStep, Kind, NONE, Operation, crashed_removals};
 
 /// The most ways to try of distinguishing an item's copies.
 const WAYS_MAX: usize = 32;
@@ -85,7 +85,7 @@ impl<'a> Guesses<'a> {
             copies[item as usize] += 1;
         }
         let put = |operation: &Operation| match operation.step {
-            Step::Put(item) => Some(item),
+            CollectionStep::Put(item) => Some(item),
             _ => None,
         };
         for item in operations.iter().filter_map(put) {
@@ -117,10 +117,10 @@ impl<'a> Guesses<'a> {
         let mut renamed = Vec::with_capacity(operations.len());
         for (i, operation) in (0..).zip(operations) {
             let step = match operation.step {
-                Step::Put(item) => Step::Put(copy_of(item, Some(i))),
+                CollectionStep::Put(item) => CollectionStep::Put(copy_of(item, Some(i))),
                 step => step.renamed(|item| first[item as usize]),
             };
-            if let Step::Take(item) | Step::Peek(item) = operation.step
+            if let CollectionStep::Take(item) | CollectionStep::Peek(item) = operation.step
                 && let Some(&place) = places.get(&item)
             {
                 uses[place].push(i);
@@ -267,7 +267,7 @@ impl<'a> CopyMatching<'a> {
             .enumerate()
             .collect();
         numbered.sort_by_key(|(_, operation)| {
-            let is_peek = matches!(operation.step, Step::Peek(_));
+            let is_peek = matches!(operation.step, CollectionStep::Peek(_));
             (is_peek, operation.returned.unwrap_or(u32::MAX))
         });
         CopyMatching {
@@ -302,7 +302,7 @@ impl<'a> CopyMatching<'a> {
         if self.effort > WAYS_MAX * (self.uses.len() + 1) * 4 {
             return false;
         }
-        let takes = matches!(operation.step, Step::Take(_));
+        let takes = matches!(operation.step, CollectionStep::Take(_));
         let mut copies: Vec<usize> = (0..self.puts.len())
             .filter(|&copy| self.is_possible(copy, operation, takes))
             .collect();

@@ -4,7 +4,7 @@
 //! is invoked at event 3 and returns at event 6 takes effect in gap 3, 4 or 5. An item that nothing took is treated as if it were taken
 //! after the last event, so that every item has both a put and a take.
 
-use super::{Conflict, NONE, Operation, Step};
+use super::{CollectionStep, Conflict, NONE, Operation};
 
 /// A moment: the number of an event, among all events of the history. What was there from the beginning was put in
 /// one after another before the first of them. A *gap* comes after the event of the same number: operations take
@@ -168,7 +168,7 @@ impl ItemTable {
             put_in(&mut drafts, item, put)?;
         }
         for (operation, &span) in operations.iter().zip(&spans) {
-            if let Step::Put(item) = operation.step {
+            if let CollectionStep::Put(item) = operation.step {
                 put_in(&mut drafts, item, span)?;
             }
         }
@@ -212,7 +212,7 @@ impl ItemTable {
         for (operation, &span) in operations.iter().zip(spans) {
             let is_pending = span.ended == NEVER;
             match operation.step {
-                Step::Take(item) => {
+                CollectionStep::Take(item) => {
                     let draft = &mut drafts[item as usize];
                     if is_pending {
                         // Of several pending operations that may have taken it, the first can do whatever a later one can.
@@ -228,18 +228,18 @@ impl ItemTable {
                     draft.take = span;
                     draft.first_seen = draft.first_seen.min((span.ended, span.operation));
                 }
-                Step::Peek(item) if !is_pending => {
+                CollectionStep::Peek(item) if !is_pending => {
                     let draft = &mut drafts[item as usize];
                     draft.peeks += 1;
                     draft.first_seen = draft.first_seen.min((span.ended, span.operation));
                     draft.last_peek = draft.last_peek.max((span.began, span.operation));
                 }
-                Step::Empty if !is_pending => self.empties.push(span),
-                Step::Remove => self.removals.push(Span {
+                CollectionStep::Empty if !is_pending => self.empties.push(span),
+                CollectionStep::Remove => self.removals.push(Span {
                     ended: self.never(),
                     ..span
                 }),
-                Step::Put(_) | Step::Peek(_) | Step::Empty => {}
+                CollectionStep::Put(_) | CollectionStep::Peek(_) | CollectionStep::Empty => {}
             }
         }
         Ok(())
@@ -276,7 +276,7 @@ impl ItemTable {
     fn place_peeks(&mut self, operations: &[Operation], spans: &[Span], places: &[u32]) {
         let mut next: Vec<u32> = self.items.iter().map(|item| item.peeks.0).collect();
         for (operation, &span) in operations.iter().zip(spans) {
-            if let Step::Peek(item) = operation.step
+            if let CollectionStep::Peek(item) = operation.step
                 && span.ended != NEVER
             {
                 let next = &mut next[places[item as usize] as usize];

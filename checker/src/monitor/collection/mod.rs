@@ -47,7 +47,7 @@ const NONE: u32 = u32::MAX;
 
 /// What an operation does; items are numbered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+enum CollectionStep {
     Put(u32),
     Take(u32),
     Peek(u32),
@@ -57,20 +57,20 @@ enum Step {
     Remove,
 }
 
-impl Step {
+impl CollectionStep {
     fn item(self) -> Option<u32> {
         match self {
-            Step::Put(item) | Step::Take(item) | Step::Peek(item) => Some(item),
-            Step::Empty | Step::Remove => None,
+            CollectionStep::Put(item) | CollectionStep::Take(item) | CollectionStep::Peek(item) => Some(item),
+            CollectionStep::Empty | CollectionStep::Remove => None,
         }
     }
 
-    fn renamed(self, name: impl Fn(u32) -> u32) -> Step {
+    fn renamed(self, name: impl Fn(u32) -> u32) -> CollectionStep {
         match self {
-            Step::Put(item) => Step::Put(name(item)),
-            Step::Take(item) => Step::Take(name(item)),
-            Step::Peek(item) => Step::Peek(name(item)),
-            Step::Empty | Step::Remove => self,
+            CollectionStep::Put(item) => CollectionStep::Put(name(item)),
+            CollectionStep::Take(item) => CollectionStep::Take(name(item)),
+            CollectionStep::Peek(item) => CollectionStep::Peek(name(item)),
+            CollectionStep::Empty | CollectionStep::Remove => self,
         }
     }
 }
@@ -78,7 +78,7 @@ impl Step {
 /// An operation: what it does, and when, in positions.
 #[derive(Clone, Copy, Debug)]
 struct Operation {
-    step: Step,
+    step: CollectionStep,
     invoked: u32,
     /// None if it is pending.
     returned: Option<u32>,
@@ -155,7 +155,7 @@ impl Schedule {
 struct Collection {
     kind: &'static Kind,
     /// For each class, what its operations do.
-    steps: Vec<Step>,
+    steps: Vec<CollectionStep>,
     /// How many items are named.
     items: usize,
     /// Those that were there from the beginning.
@@ -236,11 +236,11 @@ fn make(kind: &'static Kind, classes: &Classes, initial: &[Value]) -> Box<dyn Mo
         numbers = items.into_iter().zip(0..).collect();
     }
     let step = |class| match effect(class) {
-        Effect::Put(item) => Step::Put(numbers[item]),
-        Effect::Take(item) => Step::Take(numbers[item]),
-        Effect::Peek(item) => Step::Peek(numbers[item]),
-        Effect::Empty => Step::Empty,
-        Effect::Remove => Step::Remove,
+        Effect::Put(item) => CollectionStep::Put(numbers[item]),
+        Effect::Take(item) => CollectionStep::Take(numbers[item]),
+        Effect::Peek(item) => CollectionStep::Peek(numbers[item]),
+        Effect::Empty => CollectionStep::Empty,
+        Effect::Remove => CollectionStep::Remove,
     };
     Box::new(Collection {
         kind,
@@ -336,11 +336,11 @@ fn close(operations: &[Operation], items: usize, initial: &[u32], found: Vec<u32
         }
     }
     for (operation, is_in) in operations.iter().zip(&mut is_in) {
-        *is_in |= matches!(operation.step, Step::Take(item) if is_meant[item as usize]);
+        *is_in |= matches!(operation.step, CollectionStep::Take(item) if is_meant[item as usize]);
     }
     let mut useful = is_meant.into_iter().filter(|&is_meant| is_meant).count();
     for (operation, is_in) in operations.iter().zip(&mut is_in) {
-        if operation.step == Step::Remove && useful > 0 {
+        if operation.step == CollectionStep::Remove && useful > 0 {
             useful -= 1;
             *is_in = true;
         }

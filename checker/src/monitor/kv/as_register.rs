@@ -6,7 +6,7 @@ use super::Action;
 use super::ids::{EntryId, VersionId};
 use super::versions::Versions;
 use crate::monitor::MonitorResult;
-use crate::monitor::register::{self, NEVER, Operation, Step};
+use crate::monitor::register::{self, NEVER, Operation, RegisterStep};
 
 /// Each entry becomes one operation of the register, so an index in the result means the same to both monitors.
 pub(super) fn judge(versions: &Versions<'_>) -> MonitorResult {
@@ -15,20 +15,20 @@ pub(super) fn judge(versions: &Versions<'_>) -> MonitorResult {
     let operations = versions.entries.iter().enumerate().map(|(index, entry)| {
         let version = versions.of_entry(EntryId::new(index));
         let (step, deadline) = match (versions.strings.action(entry), version) {
-            (Action::ImpossibleRead, _) => (Step::Never, entry.deadline),
+            (Action::ImpossibleRead, _) => (RegisterStep::Never, entry.deadline),
             // A read that is left out keeps its index, as an operation that can't take effect and need not.
-            (Action::Read { .. }, None) => (Step::Never, None),
-            (Action::Read { .. }, Some(version)) => (Step::Read(value(version)), entry.deadline),
+            (Action::Read { .. }, None) => (RegisterStep::Never, None),
+            (Action::Read { .. }, Some(version)) => (RegisterStep::Read(value(version)), entry.deadline),
             // A change that no read shows writes a value of its own.
             (Action::Write(_) | Action::Append(_), None) => {
                 value_count += 1;
-                (Step::Write(value_count - 1), entry.deadline)
+                (RegisterStep::Write(value_count - 1), entry.deadline)
             }
             (Action::Write(_) | Action::Append(_), Some(version)) => {
                 let to = value(version);
                 let step = match versions.get(version).parent.map(value) {
-                    Some(from) => Step::Swap { from, to },
-                    None => Step::Write(to),
+                    Some(from) => RegisterStep::Swap { from, to },
+                    None => RegisterStep::Write(to),
                 };
                 (step, entry.deadline)
             }

@@ -44,12 +44,12 @@ fn mutex(specification: &dyn Specification) -> Translated<Switch> {
     Translated::new(Switch::new(is_held), |class| Ok(turn(class)))
 }
 
-fn turn(class: &OpClass) -> two_state_sweep::Step {
+fn turn(class: &OpClass) -> two_state_sweep::SwitchStep {
     match class.action {
-        ACQUIRE => two_state_sweep::Step::Turn(true),
-        RELEASE => two_state_sweep::Step::Turn(false),
-        HELD => two_state_sweep::Step::Saw(true),
-        _ => two_state_sweep::Step::Saw(false),
+        ACQUIRE => two_state_sweep::SwitchStep::Turn(true),
+        RELEASE => two_state_sweep::SwitchStep::Turn(false),
+        HELD => two_state_sweep::SwitchStep::Saw(true),
+        _ => two_state_sweep::SwitchStep::Saw(false),
     }
 }
 
@@ -112,11 +112,13 @@ fn single() -> Translated<Switch> {
 fn several(all: i64, guesses: bool) -> Translated<Permits> {
     Translated::new(Permits::new(all, guesses), move |class| {
         match (class.action, &class.argument) {
-            (ACQUIRE, Value::Int(1)) => Ok(semaphore::Step::Acquire),
-            (RELEASE, Value::Int(1)) => Ok(semaphore::Step::Release),
+            (ACQUIRE, Value::Int(1)) => Ok(semaphore::SemaphoreStep::Acquire),
+            (RELEASE, Value::Int(1)) => Ok(semaphore::SemaphoreStep::Release),
             // Fewer are free, or taken, than were asked for.
-            (HELD, Value::Int(permits)) => Ok(semaphore::Step::SawAtLeast(all.saturating_sub(permits - 1))),
-            (NOT_HELD, Value::Int(permits)) => Ok(semaphore::Step::SawAtMost(permits - 1)),
+            (HELD, Value::Int(permits)) => Ok(semaphore::SemaphoreStep::SawAtLeast(
+                all.saturating_sub(permits - 1),
+            )),
+            (NOT_HELD, Value::Int(permits)) => Ok(semaphore::SemaphoreStep::SawAtMost(permits - 1)),
             _ => Err(MANY),
         }
     })
@@ -147,10 +149,10 @@ fn owned_mutex(specification: &dyn Specification) -> Translated<Owned> {
     };
     Translated::new(Owned::new(initial), move |class| {
         Ok(match class.action {
-            ACQUIRE => owned_mutex::Step::Acquire(name(&class.argument)),
-            RELEASE => owned_mutex::Step::Release(name(&class.argument)),
-            HELD => owned_mutex::Step::SawHeld,
-            _ => owned_mutex::Step::SawNotHeldBy(name(&class.argument)),
+            ACQUIRE => owned_mutex::MutexStep::Acquire(name(&class.argument)),
+            RELEASE => owned_mutex::MutexStep::Release(name(&class.argument)),
+            HELD => owned_mutex::MutexStep::SawHeld,
+            _ => owned_mutex::MutexStep::SawNotHeldBy(name(&class.argument)),
         })
     })
 }

@@ -11,19 +11,19 @@ use crate::monitor::sweep::{NEVER, Operation, Order, Sweep, Violation, release_o
 
 /// What an operation does; owners are numbered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::monitor) enum Step {
+pub(in crate::monitor) enum MutexStep {
     Acquire(u32),
     Release(u32),
     SawHeld,
     SawNotHeldBy(u32),
 }
 
-impl Step {
+impl MutexStep {
     fn is_true(self, holder: Option<u32>) -> bool {
         match self {
-            Step::SawHeld => holder.is_some(),
-            Step::SawNotHeldBy(owner) => holder != Some(owner),
-            Step::Acquire(_) | Step::Release(_) => false,
+            MutexStep::SawHeld => holder.is_some(),
+            MutexStep::SawNotHeldBy(owner) => holder != Some(owner),
+            MutexStep::Acquire(_) | MutexStep::Release(_) => false,
         }
     }
 }
@@ -42,8 +42,8 @@ struct Owner {
 impl Owner {
     /// Whether the operation begins after all others of the owner have ended. A pending acquisition need not: its
     /// point can still be anywhere.
-    fn is_next(&mut self, operation: &Operation<Step>) -> bool {
-        if operation.is_pending() && matches!(operation.step, Step::Acquire(_)) {
+    fn is_next(&mut self, operation: &Operation<MutexStep>) -> bool {
+        if operation.is_pending() && matches!(operation.step, MutexStep::Acquire(_)) {
             return true;
         }
         let is_next =
@@ -77,7 +77,7 @@ pub(in crate::monitor) struct Owned {
     initial: Option<u32>,
     owners: Vec<Owner>,
     /// Open observers whose results have not yet fitted the state.
-    observers: Vec<(u32, Step)>,
+    observers: Vec<(u32, MutexStep)>,
     /// Owners with a waiting release, which may be part of a pair.
     pairs: Vec<u32>,
     doubt: Option<&'static str>,
@@ -135,14 +135,14 @@ impl Owned {
         }
     }
 
-    fn force(&mut self, operation: &Operation<Step>, order: &mut Order) -> Result<(), Violation> {
+    fn force(&mut self, operation: &Operation<MutexStep>, order: &mut Order) -> Result<(), Violation> {
         let ends = Some(&Reverse((operation.deadline, operation.index)));
         match operation.step {
-            Step::Acquire(owner) if self.owner(owner).acquire.peek() == ends => {
+            MutexStep::Acquire(owner) if self.owner(owner).acquire.peek() == ends => {
                 self.release(order)?;
                 self.acquire(owner, order)
             }
-            Step::Release(owner) if self.owner(owner).release.peek() == ends => {
+            MutexStep::Release(owner) if self.owner(owner).release.peek() == ends => {
                 if self.holder != Some(owner) {
                     self.release(order)?;
                 }
@@ -155,13 +155,13 @@ impl Owned {
                 }
                 Ok(())
             }
-            Step::Acquire(_) | Step::Release(_) => Ok(()),
-            Step::SawHeld | Step::SawNotHeldBy(_) => {
-                let waits = |&(index, _): &(u32, Step)| index == operation.index;
+            MutexStep::Acquire(_) | MutexStep::Release(_) => Ok(()),
+            MutexStep::SawHeld | MutexStep::SawNotHeldBy(_) => {
+                let waits = |&(index, _): &(u32, MutexStep)| index == operation.index;
                 let Some(at) = self.observers.iter().position(waits) else {
                     return Ok(());
                 };
-                if let Step::SawNotHeldBy(_) = operation.step {
+                if let MutexStep::SawNotHeldBy(_) = operation.step {
                     // The owner holds the lock, so only its release can make the observer right.
                     return self.release(order);
                 }
@@ -183,23 +183,23 @@ impl Owned {
 }
 
 impl Sweep for Owned {
-    type Step = Step;
+    type Step = MutexStep;
 
-    fn is_observer(step: Step) -> bool {
-        matches!(step, Step::SawHeld | Step::SawNotHeldBy(_))
+    fn is_observer(step: MutexStep) -> bool {
+        matches!(step, MutexStep::SawHeld | MutexStep::SawNotHeldBy(_))
     }
 
-    fn begin(&mut self, operation: &Operation<Step>, order: &mut Order) {
+    fn begin(&mut self, operation: &Operation<MutexStep>, order: &mut Order) {
         let waits = Reverse((operation.deadline, operation.index));
-        if let Step::Acquire(owner) | Step::Release(owner) = operation.step
+        if let MutexStep::Acquire(owner) | MutexStep::Release(owner) = operation.step
             && !self.owner(owner).is_next(operation)
         {
             self.has_given_up = true;
             self.doubt = Some("an owner acquires or releases while it is still at something else");
         }
         match operation.step {
-            Step::Acquire(owner) => self.owner(owner).acquire.push(waits),
-            Step::Release(owner) => {
+            MutexStep::Acquire(owner) => self.owner(owner).acquire.push(waits),
+            MutexStep::Release(owner) => {
                 self.owner(owner).release.push(waits);
                 self.pairs.push(owner);
             }
@@ -209,7 +209,7 @@ impl Sweep for Owned {
         self.pair(order);
     }
 
-    fn end(&mut self, operation: &Operation<Step>, order: &mut Order) -> Result<(), Violation> {
+    fn end(&mut self, operation: &Operation<MutexStep>, order: &mut Order) -> Result<(), Violation> {
         match self.has_given_up {
             true => Ok(()),
             false => self.force(operation, order),

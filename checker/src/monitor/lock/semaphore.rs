@@ -10,7 +10,7 @@ use crate::monitor::sweep::{Operation, Order, Sweep, Violation, release_observer
 
 /// What an operation does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(in crate::monitor) enum Step {
+pub(in crate::monitor) enum SemaphoreStep {
     Acquire,
     Release,
     /// At least so many permits were taken.
@@ -18,12 +18,12 @@ pub(in crate::monitor) enum Step {
     SawAtMost(i64),
 }
 
-impl Step {
+impl SemaphoreStep {
     fn is_true(self, taken: i64) -> bool {
         match self {
-            Step::SawAtLeast(least) => taken >= least,
-            Step::SawAtMost(most) => taken <= most,
-            Step::Acquire | Step::Release => false,
+            SemaphoreStep::SawAtLeast(least) => taken >= least,
+            SemaphoreStep::SawAtMost(most) => taken <= most,
+            SemaphoreStep::Acquire | SemaphoreStep::Release => false,
         }
     }
 }
@@ -36,7 +36,7 @@ pub(in crate::monitor) struct Permits {
     acquire: BinaryHeap<Reverse<(u32, u32)>>,
     release: BinaryHeap<Reverse<(u32, u32)>>,
     /// Open observers whose results have not yet fitted the state.
-    observers: Vec<(u32, Step)>,
+    observers: Vec<(u32, SemaphoreStep)>,
     /// Whether it also acquires and releases to make an observer right. A violation may then be a false alarm.
     guesses: bool,
     /// Whether an observer has ended whose result never fitted.
@@ -74,44 +74,44 @@ impl Permits {
 }
 
 impl Sweep for Permits {
-    type Step = Step;
+    type Step = SemaphoreStep;
 
-    fn is_observer(step: Step) -> bool {
-        !matches!(step, Step::Acquire | Step::Release)
+    fn is_observer(step: SemaphoreStep) -> bool {
+        !matches!(step, SemaphoreStep::Acquire | SemaphoreStep::Release)
     }
 
-    fn begin(&mut self, operation: &Operation<Step>, order: &mut Order) {
+    fn begin(&mut self, operation: &Operation<SemaphoreStep>, order: &mut Order) {
         let waits = Reverse((operation.deadline, operation.index));
         match operation.step {
-            Step::Acquire => self.acquire.push(waits),
-            Step::Release => self.release.push(waits),
+            SemaphoreStep::Acquire => self.acquire.push(waits),
+            SemaphoreStep::Release => self.release.push(waits),
             step if step.is_true(self.taken) => order.push(operation.index),
             step => self.observers.push((operation.index, step)),
         }
     }
 
-    fn end(&mut self, operation: &Operation<Step>, order: &mut Order) -> Result<(), Violation> {
+    fn end(&mut self, operation: &Operation<SemaphoreStep>, order: &mut Order) -> Result<(), Violation> {
         let ends = Some(&Reverse((operation.deadline, operation.index)));
         match operation.step {
-            Step::Acquire if self.acquire.peek() == ends => {
+            SemaphoreStep::Acquire if self.acquire.peek() == ends => {
                 if self.taken == self.all {
                     self.change(-1, order)?;
                 }
                 self.change(1, order)
             }
-            Step::Release if self.release.peek() == ends => {
+            SemaphoreStep::Release if self.release.peek() == ends => {
                 if self.taken == 0 {
                     self.change(1, order)?;
                 }
                 self.change(-1, order)
             }
-            Step::Acquire | Step::Release => Ok(()),
-            step @ (Step::SawAtLeast(_) | Step::SawAtMost(_)) => {
-                let waits = |&(index, _): &(u32, Step)| index == operation.index;
+            SemaphoreStep::Acquire | SemaphoreStep::Release => Ok(()),
+            step @ (SemaphoreStep::SawAtLeast(_) | SemaphoreStep::SawAtMost(_)) => {
+                let waits = |&(index, _): &(u32, SemaphoreStep)| index == operation.index;
                 if !self.observers.iter().any(waits) {
                     return Ok(());
                 }
-                let by = if matches!(step, Step::SawAtLeast(_)) {
+                let by = if matches!(step, SemaphoreStep::SawAtLeast(_)) {
                     1
                 } else {
                     -1

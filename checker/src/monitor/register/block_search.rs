@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 
 use super::blocks::{Block, Renamed};
 use super::version_chains::{Chains, successors};
-use super::{NEVER, NONE, Step, Time};
+use super::{NEVER, NONE, RegisterStep, Time};
 use crate::monitor::frontier::Frontier;
 
 /// How many choices it may consider: a fixed number, and more for each operation.
@@ -117,11 +117,11 @@ impl Search {
         let (mut gone_by, mut refusals) = (vec![NEVER; versions.len()], Vec::new());
         for operation in renamed.original.iter().filter(|it| !it.is_pending()) {
             match operation.step {
-                Step::Differs(value) if value == renamed.absent => {
+                RegisterStep::Differs(value) if value == renamed.absent => {
                     refusals.push((operation.began, operation.ended, NONE));
                 }
                 // A refusal is a deadline only if the value had certainly been written when it began. Otherwise it may come first.
-                Step::Differs(value)
+                RegisterStep::Differs(value)
                     if renamed.written(value).1.min(versions.get(value).read_ended) < operation.began =>
                 {
                     gone_by[value as usize] = operation.ended.min(gone_by[value as usize]);

@@ -13,7 +13,7 @@
 
 use super::version_chains::{Chains, written};
 use super::version_predecessors::Versions;
-use super::{INITIAL, NEVER, NONE, Operation, Step, Time};
+use super::{INITIAL, NEVER, NONE, Operation, RegisterStep, Time};
 
 /// The value that is written more than once; the initial value counts as written. [`NONE`] if there is no such value.
 ///
@@ -49,11 +49,13 @@ pub(super) fn with_unique_values(
     };
     let rename = |operation: &Operation| {
         let step = match operation.step {
-            Step::Read(value) | Step::Write(value) if value == absent => Step::Write(fresh()),
-            Step::Swap { from, to } if from == absent => Step::Write(to),
-            Step::Swap { from, to } if to == absent => Step::Swap { from, to: fresh() },
+            RegisterStep::Read(value) | RegisterStep::Write(value) if value == absent => {
+                RegisterStep::Write(fresh())
+            }
+            RegisterStep::Swap { from, to } if from == absent => RegisterStep::Write(to),
+            RegisterStep::Swap { from, to } if to == absent => RegisterStep::Swap { from, to: fresh() },
             // A value that nothing writes.
-            Step::Differs(value) if value == absent => Step::Differs(fresh()),
+            RegisterStep::Differs(value) if value == absent => RegisterStep::Differs(fresh()),
             step => step,
         };
         Operation { step, ..*operation }
@@ -96,17 +98,17 @@ impl Block {
 }
 
 impl Renamed<'_> {
-    fn writer(&self, value: u32) -> Option<Step> {
+    fn writer(&self, value: u32) -> Option<RegisterStep> {
         Some(self.original.get(self.versions.get(value).writer as usize)?.step)
     }
 
     pub(super) fn needs_absent(&self, value: u32) -> bool {
-        self.writer(value).and_then(Step::requires) == Some(self.absent)
+        self.writer(value).and_then(RegisterStep::requires) == Some(self.absent)
     }
 
     /// Whether the register is absent after the operation that wrote this version.
     pub(super) fn is_absent(&self, value: u32) -> bool {
-        self.writer(value).map_or(Some(value), Step::version) == Some(self.absent)
+        self.writer(value).map_or(Some(value), RegisterStep::version) == Some(self.absent)
     }
 
     /// When the operation that wrote this version began, and when it ended.

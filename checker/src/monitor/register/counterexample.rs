@@ -6,7 +6,7 @@
 
 use super::blocks::Renamed;
 use super::deletes::Overlap;
-use super::{BEGINNING, INITIAL, NONE, Operation, Step, Time};
+use super::{BEGINNING, INITIAL, NONE, Operation, RegisterStep, Time};
 
 /// Adds to `found` the writers of the values that it needs, and the operations that show that its pending ones happened.
 ///
@@ -101,7 +101,7 @@ impl Closure<'_> {
         let needs = Vec::from_iter(needs.map(|it| (it.began, it.ended.min(end))));
         // A chain that begins with a create and ends with a delete leaves the register as it found it, so its delete helps nobody.
         let roots = (0..).zip(unique).filter_map(|(i, it): (usize, _)| match it.step {
-            Step::Write(value) if original[i].step.requires() == Some(absent) => Some(value),
+            RegisterStep::Write(value) if original[i].step.requires() == Some(absent) => Some(value),
             _ => None,
         });
         let mut is_useless = vec![false; unique.len()];
@@ -142,7 +142,7 @@ impl Closure<'_> {
     fn add_zones(&mut self) {
         let Renamed { unique, versions, .. } = self.renamed;
         for (i, operation) in unique.iter().enumerate() {
-            if let Step::Read(value) = operation.step {
+            if let RegisterStep::Read(value) = operation.step {
                 let version = versions.get(value);
                 let is_written = self.is_in.get(version.writer as usize).copied();
                 self.is_in[i] |= is_written.unwrap_or(value == INITIAL)

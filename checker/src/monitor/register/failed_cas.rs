@@ -14,7 +14,7 @@
 
 use super::version_chains::{Bound, Chains, at, successors, written};
 use super::version_predecessors::Versions;
-use super::{BEGINNING, Failure, INITIAL, NEVER, NONE, Operation, Step, Time};
+use super::{BEGINNING, Failure, INITIAL, NEVER, NONE, Operation, RegisterStep, Time};
 
 /// The completed refusals, in the order of their invocations.
 fn refusals(operations: &[Operation]) -> Vec<Refusal> {
@@ -22,7 +22,7 @@ fn refusals(operations: &[Operation]) -> Vec<Refusal> {
         .zip(operations)
         .filter(|(_, operation)| !operation.is_pending())
         .filter_map(|(i, operation)| match operation.step {
-            Step::Differs(value) => Some(Refusal { operation: i, value }),
+            RegisterStep::Differs(value) => Some(Refusal { operation: i, value }),
             _ => None,
         })
         .collect()

@@ -4,7 +4,7 @@
 use partita_history::{History, OpId, Value};
 use rustc_hash::FxHashMap;
 
-use super::{NEVER, Operation, Step, judge};
+use super::{NEVER, Operation, RegisterStep, judge};
 use crate::interruption::Interruption;
 use crate::monitor::MonitorResult;
 use crate::specification::Specification;
@@ -34,7 +34,7 @@ pub(crate) fn linearization(
         if deadline.is_none() && specification.is_observer(&class) {
             continue;
         }
-        let step = Step::of(specification.access(&class)?, |value| values.number(value));
+        let step = RegisterStep::of(specification.access(&class)?, |value| values.number(value));
         // With several repeated values, give up before much is wasted.
         if let Some(value) = step.produces()
             && std::mem::replace(&mut values.is_written[value as usize], true)

@@ -64,7 +64,7 @@ pub(crate) const INITIAL: u32 = 0;
 
 /// What an operation does; values are numbered, from [`INITIAL`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Step {
+pub(crate) enum RegisterStep {
     Read(u32),
     Write(u32),
     /// A successful compare-and-set.
@@ -78,54 +78,56 @@ pub(crate) enum Step {
     Never,
 }
 
-impl Step {
+impl RegisterStep {
     #[inline]
-    fn of<'a>(access: Access<'a>, mut number: impl FnMut(&'a Value) -> u32) -> Step {
+    fn of<'a>(access: Access<'a>, mut number: impl FnMut(&'a Value) -> u32) -> RegisterStep {
         match access {
-            Access::Read(value) => Step::Read(number(value)),
-            Access::Write(value) => Step::Write(number(value)),
-            Access::Swap { from, to } if from == to => Step::Read(number(from)),
-            Access::Swap { from, to } => Step::Swap {
+            Access::Read(value) => RegisterStep::Read(number(value)),
+            Access::Write(value) => RegisterStep::Write(number(value)),
+            Access::Swap { from, to } if from == to => RegisterStep::Read(number(from)),
+            Access::Swap { from, to } => RegisterStep::Swap {
                 from: number(from),
                 to: number(to),
             },
-            Access::Differs(value) => Step::Differs(number(value)),
-            Access::Never => Step::Never,
+            Access::Differs(value) => RegisterStep::Differs(number(value)),
+            Access::Never => RegisterStep::Never,
         }
     }
 
     pub(crate) fn requires(self) -> Option<u32> {
         match self {
-            Step::Read(value) | Step::Swap { from: value, .. } => Some(value),
-            Step::Write(_) | Step::Differs(_) | Step::Never => None,
+            RegisterStep::Read(value) | RegisterStep::Swap { from: value, .. } => Some(value),
+            RegisterStep::Write(_) | RegisterStep::Differs(_) | RegisterStep::Never => None,
         }
     }
 
     pub(crate) fn produces(self) -> Option<u32> {
         match self {
-            Step::Write(value) | Step::Swap { to: value, .. } => Some(value),
-            Step::Read(_) | Step::Differs(_) | Step::Never => None,
+            RegisterStep::Write(value) | RegisterStep::Swap { to: value, .. } => Some(value),
+            RegisterStep::Read(_) | RegisterStep::Differs(_) | RegisterStep::Never => None,
         }
     }
 
     /// The version that the operation belongs to: the one that it read or made.
     fn version(self) -> Option<u32> {
         match self {
-            Step::Read(value) | Step::Write(value) | Step::Swap { to: value, .. } => Some(value),
-            Step::Differs(_) | Step::Never => None,
+            RegisterStep::Read(value) | RegisterStep::Write(value) | RegisterStep::Swap { to: value, .. } => {
+                Some(value)
+            }
+            RegisterStep::Differs(_) | RegisterStep::Never => None,
         }
     }
 
-    fn renamed(self, name: impl Fn(u32) -> u32) -> Step {
+    fn renamed(self, name: impl Fn(u32) -> u32) -> RegisterStep {
         match self {
-            Step::Read(value) => Step::Read(name(value)),
-            Step::Write(value) => Step::Write(name(value)),
-            Step::Swap { from, to } => Step::Swap {
+            RegisterStep::Read(value) => RegisterStep::Read(name(value)),
+            RegisterStep::Write(value) => RegisterStep::Write(name(value)),
+            RegisterStep::Swap { from, to } => RegisterStep::Swap {
                 from: name(from),
                 to: name(to),
             },
-            Step::Differs(value) => Step::Differs(name(value)),
-            Step::Never => Step::Never,
+            RegisterStep::Differs(value) => RegisterStep::Differs(name(value)),
+            RegisterStep::Never => RegisterStep::Never,
         }
     }
 }
@@ -133,7 +135,7 @@ impl Step {
 /// An operation: what it does, and when.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Operation {
-    pub(crate) step: Step,
+    pub(crate) step: RegisterStep,
     pub(crate) began: Time,
     /// [`NEVER`] if it is pending.
     pub(crate) ended: Time,
@@ -201,7 +203,7 @@ fn replays(operations: &[Operation], order: &[u32]) -> bool {
     let (mut held, mut now) = (INITIAL, BEGINNING);
     order.iter().all(|&i| {
         let Operation { step, began, ended } = operations[i as usize];
-        let is_possible = step.requires().is_none_or(|it| it == held) && step != Step::Differs(held);
+        let is_possible = step.requires().is_none_or(|it| it == held) && step != RegisterStep::Differs(held);
         (held, now) = (step.produces().unwrap_or(held), now.max(began));
         is_possible && now <= ended
     })
@@ -225,7 +227,7 @@ fn with_deletes(renamed: Renamed<'_>, chains: &Chains) -> Result<Option<Vec<u32>
 
 /// The operations' classes as steps.
 pub(super) struct Register {
-    pub(super) steps: Vec<Step>,
+    pub(super) steps: Vec<RegisterStep>,
     pub(super) values: u32,
 }
 
@@ -237,14 +239,17 @@ pub(crate) fn monitor(classes: &Classes, specification: &dyn Specification) -> O
 
 /// What the operations of each class do, and how many values they name; none if some class is no access to a
 /// single value.
-pub(crate) fn steps(classes: &Classes, specification: &dyn Specification) -> Option<(Vec<Step>, u32)> {
+pub(crate) fn steps(
+    classes: &Classes,
+    specification: &dyn Specification,
+) -> Option<(Vec<RegisterStep>, u32)> {
     let initial = specification.initial();
     let mut values = FxHashMap::with_capacity_and_hasher(classes.len() / 2, Default::default());
     values.insert(&initial, INITIAL);
     let mut number = |value| intern(&mut values, value);
     let mut steps = Vec::with_capacity(classes.len());
     for class in classes.iter() {
-        steps.push(Step::of(specification.access(class)?, &mut number));
+        steps.push(RegisterStep::of(specification.access(class)?, &mut number));
     }
     let values = values.len() as u32;
     Some((steps, values))
@@ -276,7 +281,7 @@ fn renumber(operations: &mut [Operation]) -> u32 {
     for operation in &mut *operations {
         let step = operation.step;
         let differs = match step {
-            Step::Differs(value) => Some(value),
+            RegisterStep::Differs(value) => Some(value),
             _ => None,
         };
         for value in [step.requires(), step.produces(), differs].into_iter().flatten() {

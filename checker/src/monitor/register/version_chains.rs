@@ -13,7 +13,7 @@
 //! before the operation's own return, because real time agrees with the levels.
 
 use super::version_predecessors::{Version, Versions};
-use super::{BEGINNING, Failure, INITIAL, NEVER, NONE, Operation, Step, Time};
+use super::{BEGINNING, Failure, INITIAL, NEVER, NONE, Operation, RegisterStep, Time};
 
 /// A moment at which an operation begins or ends, and the version that the operation belongs to.
 pub(super) type Bound = (Time, u32);
@@ -131,7 +131,7 @@ pub(super) fn order(operations: &[Operation], versions: &Versions, values: &[u32
         order.resize(order.len() + version.reads as usize, NONE);
     }
     for (i, operation) in (0..).zip(operations) {
-        if let Step::Read(value) = operation.step
+        if let RegisterStep::Read(value) = operation.step
             && !operation.is_pending()
         {
             let next = &mut next[value as usize];

@@ -5,7 +5,7 @@
 //! compare-and-sets were made from one version. Pending changes that are not reached in this way are left
 //! out.
 
-use super::{BEGINNING, Failure, INITIAL, NEVER, NONE, Operation, Step, Time};
+use super::{BEGINNING, Failure, INITIAL, NEVER, NONE, Operation, RegisterStep, Time};
 
 /// A value that was written, read, or swapped.
 #[derive(Clone, Copy, Debug)]
@@ -79,10 +79,10 @@ impl Versions {
     fn read_operations(&mut self, operations: &[Operation]) -> Result<(), Failure> {
         for (i, operation) in (0..).zip(operations) {
             match operation.step {
-                Step::Write(value) => self.write(value, i, NONE)?,
-                Step::Swap { from, to } => self.write(to, i, from)?,
-                Step::Never if !operation.is_pending() => return Err(Failure::Violation(vec![i])),
-                Step::Read(_) | Step::Differs(_) | Step::Never => {}
+                RegisterStep::Write(value) => self.write(value, i, NONE)?,
+                RegisterStep::Swap { from, to } => self.write(to, i, from)?,
+                RegisterStep::Never if !operation.is_pending() => return Err(Failure::Violation(vec![i])),
+                RegisterStep::Read(_) | RegisterStep::Differs(_) | RegisterStep::Never => {}
             }
             if operation.is_pending() {
                 continue;
@@ -96,7 +96,7 @@ impl Versions {
                     version.reason = i;
                 }
             }
-            if let Step::Read(value) = operation.step {
+            if let RegisterStep::Read(value) = operation.step {
                 let version = &mut self.all[value as usize];
                 version.reads += 1;
                 version.read_began = version.read_began.max(operation.began);

@@ -14,7 +14,7 @@ use rustc_hash::FxHashMap;
 
 use super::sweep::{self, NEVER, Operation, Order, Sweep, Violation};
 use super::sweep_adapter::OnlineSweep;
-use super::two_state_sweep::{Step, Switch};
+use super::two_state_sweep::{Switch, SwitchStep};
 use super::{Monitor, MonitorResult, grow_only};
 use crate::models::set::{ABSENT, ADD, ADDED, FOUND, READ, REMOVE, REMOVED};
 use crate::specification::{OpClass, Specification, items_of};
@@ -24,14 +24,14 @@ const WHOLE: &str = "the whole set is read, and not only added to";
 const UNKNOWN: &str = "it is not known which additions and removals changed the set";
 
 /// What an operation on an element does; none for a read of the whole set.
-fn step(class: &OpClass) -> Option<Step> {
+fn step(class: &OpClass) -> Option<SwitchStep> {
     match class.action {
-        ADDED => Some(Step::Turn(true)),
-        REMOVED => Some(Step::Turn(false)),
-        ADD => Some(Step::Ensure(true)),
-        REMOVE => Some(Step::Ensure(false)),
-        FOUND => Some(Step::Saw(true)),
-        ABSENT => Some(Step::Saw(false)),
+        ADDED => Some(SwitchStep::Turn(true)),
+        REMOVED => Some(SwitchStep::Turn(false)),
+        ADD => Some(SwitchStep::Ensure(true)),
+        REMOVE => Some(SwitchStep::Ensure(false)),
+        FOUND => Some(SwitchStep::Saw(true)),
+        ABSENT => Some(SwitchStep::Saw(false)),
         _ => None,
     }
 }
@@ -69,13 +69,13 @@ pub(crate) fn stream(specification: &dyn Specification) -> Box<dyn OnlineSweep> 
 
 /// The classes as steps of numbered elements.
 struct Set {
-    steps: Vec<Option<(u32, Step)>>,
+    steps: Vec<Option<(u32, SwitchStep)>>,
     /// For each element, whether it is there at first.
     initial: Vec<bool>,
 }
 
 /// An operation on an element.
-type OnElement = Operation<(u32, Step)>;
+type OnElement = Operation<(u32, SwitchStep)>;
 
 impl Monitor for Set {
     fn judge(&self, entries: &[Entry]) -> MonitorResult {
@@ -158,7 +158,7 @@ fn renumbered(operations: &mut [OnElement], initial: &[bool]) -> Vec<bool> {
     kept
 }
 
-fn of_element(operations: &[OnElement], element: u32) -> Vec<Operation<Step>> {
+fn of_element(operations: &[OnElement], element: u32) -> Vec<Operation<SwitchStep>> {
     operations
         .iter()
         .filter(|operation| operation.step.0 == element)
@@ -176,10 +176,10 @@ struct Uses {
 }
 
 impl Uses {
-    fn add<S>(&mut self, operation: &Operation<S>, step: Step) {
+    fn add<S>(&mut self, operation: &Operation<S>, step: SwitchStep) {
         let to = usize::from(step.leaves());
-        self.turned[to] |= !matches!(step, Step::Saw(_));
-        self.ensured[to] |= matches!(step, Step::Ensure(_)) && !operation.is_pending();
+        self.turned[to] |= !matches!(step, SwitchStep::Saw(_));
+        self.ensured[to] |= matches!(step, SwitchStep::Ensure(_)) && !operation.is_pending();
     }
 
     /// Whether a violation that the sweep finds may be a false alarm.
@@ -212,9 +212,9 @@ impl Elements {
 }
 
 impl Sweep for Elements {
-    type Step = (u32, Step);
+    type Step = (u32, SwitchStep);
 
-    fn is_observer((_, step): (u32, Step)) -> bool {
+    fn is_observer((_, step): (u32, SwitchStep)) -> bool {
         Switch::is_observer(step)
     }
 

@@ -5,7 +5,7 @@
 
 use crate::monitor::MonitorResult;
 use crate::monitor::sweep::{self, NEVER, Operation};
-use crate::monitor::two_state_sweep::{Step, Switch};
+use crate::monitor::two_state_sweep::{Switch, SwitchStep};
 
 /// How many operations are swept at most, all trials together.
 const SWEPT_MAX: usize = 1 << 22;
@@ -13,16 +13,16 @@ const SWEPT_MAX: usize = 1 << 22;
 /// What is known of the element.
 pub(super) enum Resolution {
     /// It is linearizable with these operations instead, none of which is unknown.
-    Resolved(Vec<Operation<Step>>),
+    Resolved(Vec<Operation<SwitchStep>>),
     /// It is not linearizable, as these operations show.
     Violation(Vec<u32>),
     Unknown,
 }
 
 /// Tries each completed operation of unknown result as a change and as an observer, unless that takes too many trials.
-pub(super) fn resolve(is_on: bool, operations: &[Operation<Step>]) -> Resolution {
+pub(super) fn resolve(is_on: bool, operations: &[Operation<SwitchStep>]) -> Resolution {
     let unknown: Vec<usize> = (0..operations.len())
-        .filter(|&at| matches!(operations[at].step, Step::Ensure(_)) && !operations[at].is_pending())
+        .filter(|&at| matches!(operations[at].step, SwitchStep::Ensure(_)) && !operations[at].is_pending())
         .collect();
     let trials = 1usize.checked_shl(unknown.len() as u32).unwrap_or(usize::MAX);
     if trials.saturating_mul(operations.len()) > SWEPT_MAX {
@@ -34,8 +34,8 @@ pub(super) fn resolve(is_on: bool, operations: &[Operation<Step>]) -> Resolution
         for (bit, &at) in unknown.iter().enumerate() {
             let on = tried[at].step.leaves();
             tried[at].step = match trial >> bit & 1 {
-                0 => Step::Turn(on),
-                _ => Step::Saw(on),
+                0 => SwitchStep::Turn(on),
+                _ => SwitchStep::Saw(on),
             };
         }
         match sweep::run(&mut Switch::new(is_on), &tried).violation {
@@ -51,12 +51,12 @@ pub(super) fn resolve(is_on: bool, operations: &[Operation<Step>]) -> Resolution
 
 /// Treats each such operation as a pending change, which may take effect late or never. That only allows more, so a violation is
 /// real, and a pass says nothing.
-fn weakened(is_on: bool, operations: &[Operation<Step>]) -> Resolution {
-    let weakened: Vec<Operation<Step>> = operations
+fn weakened(is_on: bool, operations: &[Operation<SwitchStep>]) -> Resolution {
+    let weakened: Vec<Operation<SwitchStep>> = operations
         .iter()
         .map(|operation| match operation.step {
-            Step::Ensure(on) => Operation {
-                step: Step::Turn(on),
+            SwitchStep::Ensure(on) => Operation {
+                step: SwitchStep::Turn(on),
                 deadline: NEVER,
                 ..*operation
             },

@@ -21,7 +21,7 @@ use crate::subhistory::Entry;
 
 /// What an operation says of itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+enum VersionedStep {
     /// It wrote `value`, and made `state`, if that is known.
     Change { state: Option<i64>, value: u32 },
     /// It ran in one of the states `from..=to`. If it saw the value of some change, `saw` has that change's state and the value.
@@ -38,7 +38,7 @@ enum Step {
 
 /// The classes as steps.
 struct Numbered {
-    steps: Vec<Result<Step, &'static str>>,
+    steps: Vec<Result<VersionedStep, &'static str>>,
     /// After so many changes numbers overflow.
     states_max: i64,
 }
@@ -49,8 +49,8 @@ impl Monitor for Numbered {
             Ok(operations) => operations,
             Err(why) => return MonitorResult::NotApplicable(why),
         };
-        let is_unnumbered = |operation: &Operation<Step>| {
-            !operation.is_pending() && matches!(operation.step, Step::Change { state: None, .. })
+        let is_unnumbered = |operation: &Operation<VersionedStep>| {
+            !operation.is_pending() && matches!(operation.step, VersionedStep::Change { state: None, .. })
         };
         if operations.iter().any(is_unnumbered) {
             return MonitorResult::NotApplicable("not all changes tell their number");
@@ -67,31 +67,31 @@ impl Monitor for Numbered {
 }
 
 /// The state that must have been reached once the operation has taken effect.
-fn needs(step: Step) -> i64 {
+fn needs(step: VersionedStep) -> i64 {
     match step {
-        Step::Change {
+        VersionedStep::Change {
             state: Some(state), ..
         } => state,
-        Step::Observe { from, .. } => from,
-        Step::Change { state: None, .. } | Step::Differ(_) | Step::Never => 0,
+        VersionedStep::Observe { from, .. } => from,
+        VersionedStep::Change { state: None, .. } | VersionedStep::Differ(_) | VersionedStep::Never => 0,
     }
 }
 
 /// Makes a core of the `named` operations by adding all changes that may have made the states up to theirs. Later changes can be
 /// left out without causing a violation.
-fn with_evidence(operations: &[Operation<Step>], named: &[u32]) -> Vec<u32> {
+fn with_evidence(operations: &[Operation<VersionedStep>], named: &[u32]) -> Vec<u32> {
     let of = |index: &u32| &operations[*index as usize];
     let state = named.iter().map(|index| needs(of(index).step)).max().unwrap_or(0);
     let end = named.iter().map(|index| of(index).deadline).max().unwrap_or(0);
     let mut named = named.to_vec();
     named.sort_unstable();
-    let is_in = |operation: &&Operation<Step>| match operation.step {
+    let is_in = |operation: &&Operation<VersionedStep>| match operation.step {
         _ if named.binary_search(&operation.index).is_ok() => true,
-        Step::Change {
+        VersionedStep::Change {
             state: Some(made), ..
         } => made <= state && operation.invoked <= end,
-        Step::Change { state: None, .. } => operation.invoked <= end,
-        Step::Observe { .. } | Step::Differ(_) | Step::Never => false,
+        VersionedStep::Change { state: None, .. } => operation.invoked <= end,
+        VersionedStep::Observe { .. } | VersionedStep::Differ(_) | VersionedStep::Never => false,
     };
     operations
         .iter()
@@ -101,12 +101,12 @@ fn with_evidence(operations: &[Operation<Step>], named: &[u32]) -> Vec<u32> {
 }
 
 /// Operations in the order of their states.
-fn order(operations: &[Operation<Step>]) -> Result<Vec<u32>, Failure> {
+fn order(operations: &[Operation<VersionedStep>]) -> Result<Vec<u32>, Failure> {
     let filled = version_gaps::fill(operations)?;
     // The changes that fill gaps began in time and never end, so none of them is part of an inversion.
     let violation = |Inversion(first, second)| Failure::Violation(vec![first, second]);
     let found = order_by_level::check(&leveled(operations, &filled, false)).map_err(violation)?;
-    let differs = |operation: &Operation<Step>| matches!(operation.step, Step::Differ(_));
+    let differs = |operation: &Operation<VersionedStep>| matches!(operation.step, VersionedStep::Differ(_));
     if !operations.iter().any(differs) {
         return Ok(found);
     }
@@ -115,12 +115,16 @@ fn order(operations: &[Operation<Step>]) -> Result<Vec<u32>, Failure> {
         .map_err(|_| Failure::NotApplicable("a refusal depends on when a version was made"))
 }
 
-fn leveled(operations: &[Operation<Step>], filled: &version_gaps::Filled, refusals: bool) -> Vec<Leveled> {
-    let level = |operation: &Operation<Step>| {
+fn leveled(
+    operations: &[Operation<VersionedStep>],
+    filled: &version_gaps::Filled,
+    refusals: bool,
+) -> Vec<Leveled> {
+    let level = |operation: &Operation<VersionedStep>| {
         // Changes have even levels, from 2; what is observed between them has odd ones, from 1.
         let observed = |state: i64| 2 * state.max(0).unsigned_abs() + 1;
         let (levels, observes, except) = match operation.step {
-            Step::Change { state, .. } => {
+            VersionedStep::Change { state, .. } => {
                 let state = match operation.is_pending() {
                     true => i64::from(*filled.fillers.get(&operation.index)?),
                     false => state?,
@@ -129,12 +133,12 @@ fn leveled(operations: &[Operation<Step>], filled: &version_gaps::Filled, refusa
                 ((level, level), false, None)
             }
             _ if operation.is_pending() => return None,
-            Step::Observe { from, to, .. } => ((observed(from), observed(to)), true, None),
-            Step::Differ(state) if refusals => {
+            VersionedStep::Observe { from, to, .. } => ((observed(from), observed(to)), true, None),
+            VersionedStep::Differ(state) if refusals => {
                 let last = observed(i64::from(filled.last));
                 ((1, last), true, (state >= 0).then(|| observed(state)))
             }
-            Step::Differ(_) | Step::Never => return None,
+            VersionedStep::Differ(_) | VersionedStep::Never => return None,
         };
         Some(Leveled {
             index: operation.index,

@@ -10,7 +10,7 @@
 
 use rustc_hash::FxHashMap;
 
-use super::{Failure, NEVER, Operation, Step, needs};
+use super::{Failure, NEVER, Operation, VersionedStep, needs};
 
 /// No operation.
 const NONE: u32 = u32::MAX;
@@ -40,7 +40,7 @@ fn fail<T>(operations: impl Into<Vec<u32>>) -> Result<T, Failure> {
     Err(Failure::Violation(operations.into()))
 }
 
-pub(super) fn fill(operations: &[Operation<Step>]) -> Result<Filled, Failure> {
+pub(super) fn fill(operations: &[Operation<VersionedStep>]) -> Result<Filled, Failure> {
     let mut states = table(operations)?;
     observe(operations, &mut states)?;
     make(operations, &mut states)?;
@@ -51,7 +51,7 @@ pub(super) fn fill(operations: &[Operation<Step>]) -> Result<Filled, Failure> {
     }
     let mut anonymous: FxHashMap<u32, Anonymous> = FxHashMap::default();
     for operation in operations {
-        if let Step::Change { state: None, value } = operation.step {
+        if let VersionedStep::Change { state: None, value } = operation.step {
             let entry = anonymous.entry(value).or_insert(Anonymous {
                 first: operation.index,
                 is_alone: true,
@@ -80,20 +80,20 @@ struct Anonymous {
 }
 
 /// Makes an empty row for each state up to the highest that a completed operation needs.
-fn table(operations: &[Operation<Step>]) -> Result<Vec<State>, Failure> {
+fn table(operations: &[Operation<VersionedStep>]) -> Result<Vec<State>, Failure> {
     let completed = || operations.iter().filter(|operation| !operation.is_pending());
-    let is_impossible = |operation: &&Operation<Step>| match operation.step {
-        Step::Never => true,
-        Step::Change { state, .. } => state.is_some_and(|state| state < 1),
-        Step::Observe { to, .. } => to < 0,
-        Step::Differ(_) => false,
+    let is_impossible = |operation: &&Operation<VersionedStep>| match operation.step {
+        VersionedStep::Never => true,
+        VersionedStep::Change { state, .. } => state.is_some_and(|state| state < 1),
+        VersionedStep::Observe { to, .. } => to < 0,
+        VersionedStep::Differ(_) => false,
     };
     if let Some(operation) = completed().find(is_impossible) {
         return fail([operation.index]);
     }
     let changes = operations
         .iter()
-        .filter(|operation| matches!(operation.step, Step::Change { .. }))
+        .filter(|operation| matches!(operation.step, VersionedStep::Change { .. }))
         .count();
     let last = completed().max_by_key(|operation| needs(operation.step));
     let last_state = last.map_or(0, |last| needs(last.step));
@@ -112,15 +112,17 @@ fn table(operations: &[Operation<Step>]) -> Result<Vec<State>, Failure> {
 }
 
 /// Enters what the completed operations say about the states. Two makers or two values of one state are a violation.
-fn observe(operations: &[Operation<Step>], states: &mut [State]) -> Result<(), Failure> {
+fn observe(operations: &[Operation<VersionedStep>], states: &mut [State]) -> Result<(), Failure> {
     for operation in operations.iter().filter(|operation| !operation.is_pending()) {
         let index = operation.index;
         let state = &mut states[usize::try_from(needs(operation.step)).unwrap_or(0)];
         state.needed = state.needed.min((operation.deadline, index));
         match operation.step {
-            Step::Change { state: Some(_), .. } if state.maker != NONE => return fail([state.maker, index]),
-            Step::Change { state: Some(_), .. } => state.maker = index,
-            Step::Observe {
+            VersionedStep::Change { state: Some(_), .. } if state.maker != NONE => {
+                return fail([state.maker, index]);
+            }
+            VersionedStep::Change { state: Some(_), .. } => state.maker = index,
+            VersionedStep::Observe {
                 saw: Some((_, value)),
                 ..
             } => match state.saw {
@@ -134,9 +136,9 @@ fn observe(operations: &[Operation<Step>], states: &mut [State]) -> Result<(), F
 }
 
 /// Compares the values of numbered changes with what was seen, and notes the candidates for the gaps.
-fn make(operations: &[Operation<Step>], states: &mut [State]) -> Result<(), Failure> {
+fn make(operations: &[Operation<VersionedStep>], states: &mut [State]) -> Result<(), Failure> {
     for operation in operations {
-        let Step::Change {
+        let VersionedStep::Change {
             state: Some(state),
             value,
         } = operation.step
@@ -163,7 +165,7 @@ fn make(operations: &[Operation<Step>], states: &mut [State]) -> Result<(), Fail
 }
 
 struct Gaps<'a> {
-    operations: &'a [Operation<Step>],
+    operations: &'a [Operation<VersionedStep>],
     states: &'a [State],
     /// The pending changes of unknown number, by the values that they write.
     anonymous: FxHashMap<u32, Anonymous>,
@@ -224,7 +226,7 @@ impl Gaps<'_> {
         let mut fillers = self
             .operations
             .iter()
-            .filter(|operation| matches!(operation.step, Step::Change { state: None, .. }));
+            .filter(|operation| matches!(operation.step, VersionedStep::Change { state: None, .. }));
         for &number in &self.free {
             let needed = self.states[number as usize].needed;
             let used = &mut self.filled.fillers;

@@ -15,7 +15,7 @@ use crate::ordered_map::parts::{during, on_places, places};
 use crate::ordered_map::search::{DEAD_ENDS_MAX, Found, search};
 use crate::ordered_map::solver::Limits;
 use crate::ordered_map::steps::Durability::{self, Acknowledged, Full, Prefix};
-use crate::ordered_map::steps::{self, Step};
+use crate::ordered_map::steps::{self, MapStep};
 use crate::{Analysis, Options, Verdict};
 
 /// Calls of a correct store, of which about so many overlap.
@@ -143,7 +143,7 @@ fn a_correct_store_passes_and_so_does_each_part_of_its_history() {
             .unwrap()
             .steps;
         let has_order =
-            |part: Vec<Step<'_>>| matches!(search(&part, durability, limits, &never), Ok(Found::Order(_)));
+            |part: Vec<MapStep<'_>>| matches!(search(&part, durability, limits, &never), Ok(Found::Order(_)));
         for some in places(&steps).chunks(2) {
             assert!(
                 has_order(on_places(&steps, some, durability)),

@@ -17,7 +17,7 @@ use self::store::{Store, VISITED_MAX};
 use super::anomalies::{Anomalies, Focus, Kind};
 use super::change_log::ChangeLog;
 use super::claim::Claim;
-use super::index::{Index, Lease, Read, Request, Revision, Step};
+use super::index::{Index, Lease, Read, Request, RequestStep, Revision};
 use super::leases;
 use super::real_time::HighWater;
 use super::replay::{Task, agenda};
@@ -120,7 +120,7 @@ impl<'r, 'a> Search<'r, 'a> {
                     )?;
                 }
                 Task::OlderRead(op, step) => {
-                    if let Step::Range(read) = &index.steps[step] {
+                    if let RequestStep::Range(read) = &index.steps[step] {
                         let cost = self.cost(&index.steps[step..=step]);
                         self.keep(op, cost, |store, seen| store.read(seen, read).is_some())?;
                     }
@@ -141,10 +141,10 @@ impl<'r, 'a> Search<'r, 'a> {
     }
 
     /// About how many keys these steps visit in one state.
-    fn cost(&self, steps: &[Step<'_>]) -> usize {
-        let visited = |step: &Step<'_>| match step {
-            Step::Put { .. } => 1,
-            Step::Delete { selection, .. } | Step::Range(Read { selection, .. }) => {
+    fn cost(&self, steps: &[RequestStep<'_>]) -> usize {
+        let visited = |step: &RequestStep<'_>| match step {
+            RequestStep::Put { .. } => 1,
+            RequestStep::Delete { selection, .. } | RequestStep::Range(Read { selection, .. }) => {
                 selection.keys().len().min(self.stores[0].size().max(VISITED_MAX))
             }
         };

@@ -7,7 +7,9 @@ use partita_history::Value;
 
 use super::observations::Observations;
 use crate::revisions::change_log::differ;
-use crate::revisions::index::{Condition, Entry, Key, Lease, Read, Request, Revision, Selection, Step};
+use crate::revisions::index::{
+    Condition, Entry, Key, Lease, Read, Request, RequestStep, Revision, Selection,
+};
 
 /// Of a wider selection, only the keys that are known are visited.
 pub(super) const VISITED_MAX: usize = 256;
@@ -144,15 +146,15 @@ impl<'a> Store<'a> {
         let mut effect = Effect::default();
         for step in seen.index.branch(request, branch) {
             match *step {
-                Step::Put { key, value, lease } => {
+                RequestStep::Put { key, value, lease } => {
                     self.put(seen, key, value, lease)?;
                     effect.keys.insert(key);
                 }
-                Step::Delete {
+                RequestStep::Delete {
                     selection,
                     deleted: Some(0),
                 } => self.lacks(selection.keys(), &[])?,
-                Step::Delete { selection, deleted } => {
+                RequestStep::Delete { selection, deleted } => {
                     self.count(selection, deleted)?;
                     let shown = seen
                         .changed
@@ -164,8 +166,8 @@ impl<'a> Store<'a> {
                     }
                     effect.has_others |= !self.is_complete && selection.end.is_some();
                 }
-                Step::Range(ref read) if read.revision.is_none() => self.read(seen, read)?,
-                Step::Range(_) => {}
+                RequestStep::Range(ref read) if read.revision.is_none() => self.read(seen, read)?,
+                RequestStep::Range(_) => {}
             }
         }
         Some(effect)

@@ -8,7 +8,7 @@ use super::Replay;
 use crate::revisions::anomalies::{Focus, Kind};
 use crate::revisions::change_log::{Content, differ};
 use crate::revisions::claim::{Claim, Malformed, Said};
-use crate::revisions::index::{Condition, Entry, Key, Read, Request, Selection, Step};
+use crate::revisions::index::{Condition, Entry, Key, Read, Request, RequestStep, Selection};
 
 /// Up to so many keys of a selection are visited though a response does not name them. It keeps the time near-linear.
 const VISITED_MAX: usize = 256;
@@ -195,7 +195,7 @@ impl Replay<'_, '_> {
     pub(super) fn uncounted_delete(&mut self, request: &Request) {
         let index = self.index;
         for step in index.possible_steps(request) {
-            if let Step::Delete { selection, .. } = *step {
+            if let RequestStep::Delete { selection, .. } = *step {
                 for key in self.visited(selection.keys(), usize::MAX).0 {
                     self.set(key, Content::Absent, request.op);
                 }

@@ -13,7 +13,7 @@ use rustc_hash::FxHashMap;
 use super::anomalies::{Anomalies, Focus, Kind};
 use super::change_log::{Change, ChangeId, ChangeLog, Content};
 use super::claim::{Claim, Held, Member, Said};
-use super::index::{Index, Key, Lease, NEVER, Read, Revision, Step};
+use super::index::{Index, Key, Lease, NEVER, Read, RequestStep, Revision};
 use super::real_time::HighWater;
 
 /// What happens at a revision, in this order. Each holds a number in the index or the log.
@@ -97,7 +97,7 @@ pub(super) fn check<'a>(
             Task::Revoke(number) => replay.revoke(number),
             Task::UncountedDelete(number) => replay.uncounted_delete(&index.requests[number]),
             Task::OlderRead(op, step) => {
-                if let Step::Range(read) = &index.steps[step] {
+                if let RequestStep::Range(read) = &index.steps[step] {
                     replay.read(op, read);
                 }
             }
@@ -122,13 +122,13 @@ fn initial_states(index: &Index<'_>, log: &ChangeLog<'_>, reached: &HighWater, i
         let floor = reached.floor(request.invoked);
         for step in index.possible_steps(request) {
             let deleted = match *step {
-                Step::Put { key, lease, .. } => {
+                RequestStep::Put { key, lease, .. } => {
                     let state = &mut states[key as usize];
                     state.put_above = state.put_above.min(floor);
                     key..key + Key::from(lease != 0)
                 }
-                Step::Delete { selection, .. } => selection.keys(),
-                Step::Range(_) => continue,
+                RequestStep::Delete { selection, .. } => selection.keys(),
+                RequestStep::Range(_) => continue,
             };
             while let Some(&key) = undeleted.range(deleted.clone()).next() {
                 undeleted.remove(&key);
@@ -152,7 +152,7 @@ pub(super) fn agenda(index: &Index<'_>, log: &ChangeLog<'_>) -> Vec<(Revision, T
             _ => {}
         }
         for step in request.taken.map_or(0..0, |it| request.branches[it].clone()) {
-            if let Step::Range(Read {
+            if let RequestStep::Range(Read {
                 revision: Some(asked),
                 ..
             }) = index.steps[step]
@@ -388,18 +388,18 @@ impl<'a> Replay<'_, 'a> {
         self.branch_follows_conditions(request, branch == 0);
         for step in index.branch(request, branch) {
             match *step {
-                Step::Put { key, .. } => {
+                RequestStep::Put { key, .. } => {
                     let id = self.log.at(key, self.revision);
                     id.into_iter().for_each(|id| self.apply(id));
                 }
-                Step::Delete { selection, deleted } => self.delete(request.op, selection, deleted),
-                Step::Range(ref read) if read.revision.is_none() => self.read(request.op, read),
-                Step::Range(_) => {}
+                RequestStep::Delete { selection, deleted } => self.delete(request.op, selection, deleted),
+                RequestStep::Range(ref read) if read.revision.is_none() => self.read(request.op, read),
+                RequestStep::Range(_) => {}
             }
         }
     }
 }
 
-fn deletes(step: &Step<'_>, key: Key) -> bool {
-    matches!(*step, Step::Delete { selection, deleted } if deleted != Some(0) && selection.keys().contains(&key))
+fn deletes(step: &RequestStep<'_>, key: Key) -> bool {
+    matches!(*step, RequestStep::Delete { selection, deleted } if deleted != Some(0) && selection.keys().contains(&key))
 }

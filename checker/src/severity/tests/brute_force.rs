@@ -3,7 +3,7 @@
 use partita_history::Value;
 
 use crate::brute_force::BruteForce;
-use crate::monitor::register::Step;
+use crate::monitor::register::RegisterStep;
 use crate::severity::register_history::{RegisterHistory, RegisterOp};
 use crate::specification::{ClassifiedOp, OpClass, Specification};
 use crate::subhistory::Entry;
@@ -259,7 +259,7 @@ pub(super) fn is_linearizable(
 
 /// Whether all reads are plain ones.
 pub(super) fn is_plain(register: &RegisterHistory<'_>) -> bool {
-    let is_plain = |op: &RegisterOp| matches!(op.step, Step::Read(_) | Step::Write(_));
+    let is_plain = |op: &RegisterOp| matches!(op.step, RegisterStep::Read(_) | RegisterStep::Write(_));
     register.ops.iter().all(is_plain)
 }
 

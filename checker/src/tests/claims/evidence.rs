@@ -7,7 +7,7 @@ use crate::models::multi_register::parts_of;
 use crate::models::tagged_register::state_after;
 use crate::specification::{OpClass, Specification};
 
-pub(super) struct Evidence<'a> {
+pub(super) struct ClaimEvidence<'a> {
     pub(super) model: &'a str,
     pub(super) specification: &'a dyn Specification,
     pub(super) operations: Vec<Operation<'a>>,
@@ -15,13 +15,13 @@ pub(super) struct Evidence<'a> {
     classes: Vec<Option<OpClass>>,
 }
 
-impl<'a> Evidence<'a> {
+impl<'a> ClaimEvidence<'a> {
     pub(super) fn new(history: &'a History, model: &'a str, specification: &'a dyn Specification) -> Self {
         let classes = history
             .operations()
             .map(|it| specification.classify(&it).unwrap())
             .collect();
-        Evidence {
+        ClaimEvidence {
             model,
             specification,
             operations: history.operations().collect(),
@@ -227,7 +227,7 @@ impl<'a> Evidence<'a> {
             output: &Value::Null,
             ..self.operations[change]
         };
-        let mut with = Evidence {
+        let mut with = ClaimEvidence {
             operations: [&self.operations[..], &[self.operations[change]]].concat(),
             classes: [&self.classes[..], &[self.specification.classify(&copy).unwrap()]].concat(),
             ..*self

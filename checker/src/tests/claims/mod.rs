@@ -11,7 +11,7 @@ use std::mem::discriminant;
 use partita_history::{History, Value};
 use rustc_hash::FxHashSet;
 
-use self::evidence::Evidence;
+use self::evidence::ClaimEvidence;
 use super::differential::UNLIMITED;
 use super::{algorithms, histories, registration, specification, without_levels};
 use crate::engine::Object;
@@ -151,7 +151,7 @@ fn verify_all(
             return Err(format!("a regular register has no {}", anomaly.name));
         }
     }
-    let evidence = Evidence::new(history, model.name, &*specification);
+    let evidence = ClaimEvidence::new(history, model.name, &*specification);
     if let Some(claim) = story.claims.iter().find(|claim| !evidence.holds(claim)) {
         return Err(format!("false: {claim:?}"));
     }

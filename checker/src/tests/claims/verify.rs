@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use partita_history::{OpId, Outcome, Value};
 
-use super::evidence::Evidence;
+use super::evidence::ClaimEvidence;
 use crate::explain::claim::{Claim, Datum, Instead, Measure, Story};
 use crate::verdict::AnomalyKind;
 
-impl Evidence<'_> {
+impl ClaimEvidence<'_> {
     pub(super) fn holds(&self, claim: &Claim) -> bool {
         let precedes = |first, second| self.precedes(first, second);
         let puts_by = |datum: &Datum, by| -> Vec<OpId> {

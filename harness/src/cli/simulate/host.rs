@@ -28,7 +28,7 @@ use crate::triage::show::Listing;
 const SHRINK_TIME: Duration = Duration::from_secs(20);
 
 /// What a search has come to.
-struct Outcome<'a> {
+struct SearchOutcome<'a> {
     totals: &'a Totals,
     findings: Listing<'a>,
     /// The time of this process and its hosts, without shrinking.
@@ -83,7 +83,7 @@ pub(in crate::cli) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         directory.point_latest()?;
         last_run::remember(&directory.path);
     }
-    let outcome = Outcome {
+    let outcome = SearchOutcome {
         totals: &totals,
         findings: Listing {
             cases: totals.cases.clone(),
@@ -180,7 +180,7 @@ fn processor_seconds() -> f64 {
     times.map(|it| it.num_microseconds() as f64 / 1e6).sum()
 }
 
-impl Outcome<'_> {
+impl SearchOutcome<'_> {
     fn judged(&self) -> (Verdict, String) {
         let (summary, seeds) = (self.totals.summary(), counted(self.totals.tally.finished, "seed"));
         let names = Vec::from_iter(

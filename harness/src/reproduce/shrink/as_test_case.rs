@@ -13,7 +13,7 @@ use super::other_ways::fill;
 use super::plan_reductions::changed;
 use super::search::Search;
 use super::sighting::Sighting;
-use crate::plan::{FaultStep, Plan, Step, failpoints, is_crash, is_step};
+use crate::plan::{FaultStep, Plan, TestCaseStep, failpoints, is_crash, is_step};
 use crate::registry::name_lookup;
 use crate::reproduce::starts::{self, Heir};
 use crate::run::clients::maintenance;
@@ -67,7 +67,10 @@ fn test_cases(plan: &Plan, found: &Sighting) -> anyhow::Result<Vec<Plan>> {
     let (mut timed, mut spaces, mut unanswered) = (Vec::new(), Vec::new(), Vec::new());
     let (mut early_reads, mut restarts) = (Vec::new(), Vec::new());
     for (row, operation) in history.rows().zip(history.operations()) {
-        let (step, at_ns) = (Step::Call(written(row.f(), row.input())), operation.invoked.time);
+        let (step, at_ns) = (
+            TestCaseStep::Call(written(row.f(), row.input())),
+            operation.invoked.time,
+        );
         let is_read = ["get", "scan", "range", "reverse-range"].contains(&row.f());
         let ended_ms = operation.completed.map_or(at_ns, |it| it.time) / MS;
         let is_early = is_read && ended_ms + LAST_READS_MS < found.certain_ms;
@@ -87,22 +90,22 @@ fn test_cases(plan: &Plan, found: &Sighting) -> anyhow::Result<Vec<Plan>> {
         .filter(|it| it.outcome != Outcome::Fail)
     {
         let call = written(MAINTAIN, &argument(MAINTAIN, [made.call.as_str().into()]));
-        timed.push((made.began, Step::Call(call)));
+        timed.push((made.began, TestCaseStep::Call(call)));
     }
     timed.sort_by_key(|(at_ns, _)| *at_ns);
     timed.truncate(timed.partition_point(|(at_ns, _)| *at_ns / MS <= found.certain_ms) + AFTERWARDS);
     let workload = name_lookup::workloads()
         .find(|it| has_test_cases(*it))
         .map(|it| it.name().to_owned());
-    let all = |aim: Aim, left_out: &[(u64, Step)], reads: &[(u64, Step)]| {
+    let all = |aim: Aim, left_out: &[(u64, TestCaseStep)], reads: &[(u64, TestCaseStep)]| {
         let mut timed = [faults(plan, found, aim, &restarts), timed.clone(), reads.to_vec()].concat();
         timed.retain(|it| !left_out.contains(it));
         timed.sort_by_key(|(at_ns, _)| *at_ns);
         Vec::from_iter(timed.into_iter().map(|it| it.1))
     };
-    let test_case = |(last, starts): (Vec<Step>, Vec<usize>)| {
+    let test_case = |(last, starts): (Vec<TestCaseStep>, Vec<usize>)| {
         let mut steps = [spaces.clone(), last].concat();
-        if steps.iter().any(Step::is_aimed) {
+        if steps.iter().any(TestCaseStep::is_aimed) {
             steps.extend(fill(&steps, steps.len() - 1, AFTERWARDS));
         }
         changed(plan, |request| {
@@ -134,14 +137,14 @@ fn test_cases(plan: &Plan, found: &Sighting) -> anyhow::Result<Vec<Plan>> {
 }
 
 /// So many of the last steps, and the numbers of their starts.
-fn end(all: &[Step], length: usize) -> (Vec<Step>, Vec<usize>) {
+fn end(all: &[TestCaseStep], length: usize) -> (Vec<TestCaseStep>, Vec<usize>) {
     let from = all.len().saturating_sub(length);
     let left = |at| if at < from { 0 } else { usize::MAX };
     (all[from..].to_vec(), starts::remaining(all, Heir::Later, left))
 }
 
 /// The calls before the last restart, with that after every `gap` of them; and the number of the start that it has ended.
-fn crashing_often(all: &[Step], gap: usize) -> Option<(Vec<Step>, Vec<usize>)> {
+fn crashing_often(all: &[TestCaseStep], gap: usize) -> Option<(Vec<TestCaseStep>, Vec<usize>)> {
     let last = all.iter().rposition(|it| starts::count(it) > 0)?;
     let calls = Vec::from_iter(all[..last].iter().filter(|it| starts::count(it) == 0));
     let rounds = calls.rchunks(gap).take(CRASHES).rev();
@@ -153,7 +156,7 @@ fn crashing_often(all: &[Step], gap: usize) -> Option<(Vec<Step>, Vec<usize>)> {
 }
 
 /// The faults that restart the store, as steps with their times. `restarts` are the times at which the history has one.
-fn faults(plan: &Plan, found: &Sighting, aim: Aim, restarts: &[u64]) -> Vec<(u64, Step)> {
+fn faults(plan: &Plan, found: &Sighting, aim: Aim, restarts: &[u64]) -> Vec<(u64, TestCaseStep)> {
     let steps = plan.faults.iter().filter_map(|planned| {
         let span = found
             .faults
@@ -171,7 +174,7 @@ fn faults(plan: &Plan, found: &Sighting, aim: Aim, restarts: &[u64]) -> Vec<(u64
             .find(|&name| name == STOP || fault::find(name).is_some_and(fits))?
             .to_owned();
         let (at_ns, settings) = match Failpoint::of(&planned.settings).filter(|_| is_aimed) {
-            _ if fault == STOP => return Some((between, Step::reopen())),
+            _ if fault == STOP => return Some((between, TestCaseStep::reopen())),
             Some(_) if aim == Aim::AsPlanned => (span.due_ms * MS, planned.settings.clone()),
             Some(it) => (
                 span.began_ms.saturating_sub(LAST_READS_MS).max(span.due_ms) * MS,
@@ -184,7 +187,7 @@ fn faults(plan: &Plan, found: &Sighting, aim: Aim, restarts: &[u64]) -> Vec<(u64
         };
         Some((
             at_ns,
-            Step::Fault(FaultStep {
+            TestCaseStep::Fault(FaultStep {
                 fault,
                 seed: planned.seed,
                 settings,

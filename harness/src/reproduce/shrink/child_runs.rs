@@ -19,7 +19,7 @@ use super::time_budget::TimeBudget;
 use super::trials::{Failing, Purpose, Runner, Tally, Tried};
 use crate::os::files;
 use crate::os::jobs::{self, keep_to_processor};
-use crate::plan::{Plan, RunRequest, Step, error_ending};
+use crate::plan::{Plan, RunRequest, TestCaseStep, error_ending};
 use crate::reproduce::small_run::{self, SMALL_PLAN};
 use crate::run::job::Job;
 use crate::run::subprocess::{self, FinishedRun};
@@ -47,7 +47,7 @@ fn without_each(plan: &Plan) -> Vec<(u64, Plan)> {
         .iter()
         .flatten()
         .enumerate()
-        .filter(|it| matches!(it.1, Step::Fault(_)));
+        .filter(|it| matches!(it.1, TestCaseStep::Fault(_)));
     let steps = (0..).zip(steps).map(|(id, (at, _))| {
         (
             id,
@@ -252,7 +252,7 @@ impl<'a> ChildRuns<'a> {
             .faults
             .iter()
             .any(|it| is_pinned(it) || Failpoint::of(&it.settings).is_some())
-            || plan.steps.iter().flatten().any(Step::is_aimed);
+            || plan.steps.iter().flatten().any(TestCaseStep::is_aimed);
         let are_valid = || outcome.checks.iter().all(|it| it.verdict == Verdict::Valid);
         if outcome.verdict >= Verdict::Unknown {
             self.doubted

@@ -3,7 +3,7 @@
 use super::other_ways::{making_up_for, trigger_of};
 use super::plan_reductions::changed;
 use super::search::Search;
-use crate::plan::{Plan, Step};
+use crate::plan::{Plan, TestCaseStep};
 use crate::triage::trigger::{Need, Trigger, with_milder};
 
 const TRYING: &str = "trying what the violation needs";
@@ -133,7 +133,7 @@ fn alike(plan: &Plan) -> Vec<Plan> {
     // A fault that has lost its failpoint had struck in a later step, which is often the last.
     let last = steps
         .iter()
-        .rposition(|it| matches!(it, Step::Fault(_)) || *it == Step::reopen());
+        .rposition(|it| matches!(it, TestCaseStep::Fault(_)) || *it == TestCaseStep::reopen());
     if let Some(at) = last.filter(|&at| !steps[at].is_aimed()) {
         steps[at..].rotate_left(1);
     }
@@ -146,7 +146,7 @@ fn alike(plan: &Plan) -> Vec<Plan> {
         .filter(|_| last.is_some() || plan.virtual_time)
         .filter_map(|more| {
             for step in &mut steps {
-                if let Step::Fault(fault) = step {
+                if let TestCaseStep::Fault(fault) = step {
                     fault.seed += more;
                 }
             }

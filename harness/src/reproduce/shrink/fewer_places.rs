@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use partita_generator::possible_fault::{ALL_FUNCTIONS, FUNCTIONS};
 use partita_stored_run::hit::What;
 
-use super::guesses::Evidence;
+use super::guesses::FailedPlan;
 use super::plan_reductions::end_at;
 use super::search::Search;
 use crate::plan::failpoints;
@@ -15,7 +15,7 @@ use crate::plan::failpoints;
 /// A try has so much more time than the last failure needed.
 const MARGIN_MS: u64 = 3_000;
 
-impl Evidence<'_> {
+impl FailedPlan<'_> {
     /// The functions in which this fault held threads before the violation, the nearest to it first.
     fn places(self, fault: u64) -> Vec<String> {
         let certain = self.sighting.certain_ms;

@@ -21,7 +21,7 @@ const BRIEF_MS: u64 = 1_000;
 
 /// A plan, and how it failed.
 #[derive(Clone, Copy)]
-pub(super) struct Evidence<'a> {
+pub(super) struct FailedPlan<'a> {
     pub(super) plan: &'a Plan,
     pub(super) sighting: &'a Sighting,
 }
@@ -36,7 +36,7 @@ pub(super) fn restarts(fault: &dyn Fault) -> bool {
         || facts.category == Category::Disk && facts.isolates
 }
 
-impl<'a> Evidence<'a> {
+impl<'a> FailedPlan<'a> {
     /// The faults that struck before the violation was certain. No other can have caused it.
     fn causes(self) -> impl Iterator<Item = (&'static dyn Fault, &'a PlannedFault, Span)> {
         self.plan.planned().filter_map(move |(fault, planned)| {

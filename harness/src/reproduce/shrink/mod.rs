@@ -115,7 +115,7 @@ pub(crate) fn shrink_to(
         .context("its violation is gone")?;
     let names = sighting.names.clone();
     let in_virtual_time = to_virtual_time::plans(
-        guesses::Evidence {
+        guesses::FailedPlan {
             plan,
             sighting: &sighting,
         },

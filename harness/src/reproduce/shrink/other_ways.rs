@@ -13,7 +13,7 @@ use partita_stored_run::CheckKind;
 use super::plan_reductions::changed;
 use super::search::Search;
 use crate::os::files;
-use crate::plan::{Plan, Step, failpoints, is_crash};
+use crate::plan::{Plan, TestCaseStep, failpoints, is_crash};
 use crate::triage::signature::Signature;
 use crate::triage::trigger::{Need, Trigger};
 
@@ -108,22 +108,25 @@ fn is_deletion(need: &Need) -> bool {
     matches!(need, Need::Call(name) if name == "delete" || name == "delete-range")
 }
 
-fn call<const N: usize>(f: &'static str, values: [Value; N]) -> Step {
-    Step::of(&Op {
+fn call<const N: usize>(f: &'static str, values: [Value; N]) -> TestCaseStep {
+    TestCaseStep::of(&Op {
         f,
         key: None,
         value: argument(f, values),
     })
 }
 
-fn is_call(step: Option<&Step>, f: &str) -> bool {
-    step.and_then(Step::call).is_some_and(|op| op.f == f)
+fn is_call(step: Option<&TestCaseStep>, f: &str) -> bool {
+    step.and_then(TestCaseStep::call).is_some_and(|op| op.f == f)
 }
 
 /// The test case with other steps in place of those for which `replace` has any. `None` if it stays the same.
-fn replaced(test_case: &Plan, replace: impl Fn(&[Step], usize, Op) -> Option<Vec<Step>>) -> Option<Plan> {
+fn replaced(
+    test_case: &Plan,
+    replace: impl Fn(&[TestCaseStep], usize, Op) -> Option<Vec<TestCaseStep>>,
+) -> Option<Plan> {
     let steps = test_case.steps.as_ref()?;
-    let each = |(at, step): (usize, &Step)| {
+    let each = |(at, step): (usize, &TestCaseStep)| {
         step.call()
             .and_then(|op| replace(steps, at, op))
             .unwrap_or_else(|| vec![step.clone()])
@@ -133,8 +136,8 @@ fn replaced(test_case: &Plan, replace: impl Fn(&[Step], usize, Op) -> Option<Vec
 }
 
 /// Puts of new keys into the space that was last used.
-pub(super) fn fill(steps: &[Step], at: usize, count: usize) -> Vec<Step> {
-    let mut calls = steps[..=at].iter().rev().filter_map(Step::call);
+pub(super) fn fill(steps: &[TestCaseStep], at: usize, count: usize) -> Vec<TestCaseStep> {
+    let mut calls = steps[..=at].iter().rev().filter_map(TestCaseStep::call);
     let space = calls
         .find_map(|op| op.value.get(SPACE).cloned())
         .unwrap_or_default();
@@ -229,7 +232,7 @@ fn filled_otherwise(test_case: &Plan) -> Vec<Plan> {
             it.f != "put" && [it.value.get("key"), it.value.get("from")].contains(&op.value.get("key"))
         };
         let is_filler = op.f == "put" && at % 3 > 0 && is_call(steps.get(at - 1), "put");
-        (is_filler && !steps.iter().filter_map(Step::call).any(is_named)).then(Vec::new)
+        (is_filler && !steps.iter().filter_map(TestCaseStep::call).any(is_named)).then(Vec::new)
     });
     let thinner = thinner.as_ref().unwrap_or(test_case);
     let mut allowed = thinner.all_but(&Need::LargeValues);
@@ -238,8 +241,9 @@ fn filled_otherwise(test_case: &Plan) -> Vec<Plan> {
     let thinner =
         thinner.filter(|it| it.steps != test_case.steps || it.widest_trigger() != test_case.widest_trigger());
     let by_calls = test_case.target.facts().maintenance.iter().flat_map(|&name| {
-        let after_each =
-            |steps: &[Step], at: usize, _| Some(vec![steps[at].clone(), call(MAINTAIN, [name.into()])]);
+        let after_each = |steps: &[TestCaseStep], at: usize, _| {
+            Some(vec![steps[at].clone(), call(MAINTAIN, [name.into()])])
+        };
         [
             maintained_by(test_case, name),
             thinner.as_ref().and_then(|it| replaced(it, after_each)),
@@ -311,7 +315,8 @@ fn struck_on_same_file(test_case: &Plan) -> Vec<Plan> {
 
 fn struck_at(test_case: &Plan, failpoint: String) -> Option<Plan> {
     changed(test_case, |request| {
-        if let Some(Step::Fault(fault)) = request.steps.iter_mut().flatten().rfind(|it| it.is_aimed()) {
+        if let Some(TestCaseStep::Fault(fault)) = request.steps.iter_mut().flatten().rfind(|it| it.is_aimed())
+        {
             fault.settings = failpoints::with(&fault.settings, failpoint);
         }
     })
@@ -354,7 +359,7 @@ mod tests {
             target: store.path(),
             workload: Some("short-lives".into()),
             nemesis: Vec::new(),
-            steps: Some(steps.map(|it| Step::Call(it.into())).into()),
+            steps: Some(steps.map(|it| TestCaseStep::Call(it.into())).into()),
             ..RunRequest::default()
         });
         let (test_case, trigger) = (test_case.unwrap(), |test_cases: &[Plan]| {

@@ -11,7 +11,7 @@ use partita_nemesis::fault::{self, Failpoint, Fault};
 use partita_stored_run::hit::{Hit, What};
 use partita_targets::Role;
 
-use super::guesses::{BEFORE_MS, Evidence};
+use super::guesses::{BEFORE_MS, FailedPlan};
 use super::plan_reductions::{AFTERWARDS_MS, changed, end_at};
 use crate::plan::Plan;
 
@@ -53,7 +53,7 @@ fn length_ms(hit: &Hit) -> u64 {
     }
 }
 
-impl<'a> Evidence<'a> {
+impl<'a> FailedPlan<'a> {
     /// Those of faults that can be pinned, in the order of time.
     pub(super) fn hits(self) -> impl DoubleEndedIterator<Item = &'a Hit> {
         let faults = BTreeSet::from_iter(

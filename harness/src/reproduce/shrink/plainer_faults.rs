@@ -10,7 +10,7 @@ use super::plan_reductions::changed;
 use super::sighting::Sighting;
 use super::test_case_reductions::{restarts, steps};
 use crate::plan::failpoints::only;
-use crate::plan::{FaultStep, Plan, Step, failpoints, is_crash};
+use crate::plan::{FaultStep, Plan, TestCaseStep, failpoints, is_crash};
 use crate::reproduce::starts::{self, Heir};
 use crate::triage::trigger::{STOP, with_milder_faults};
 
@@ -33,11 +33,11 @@ fn milder_crashes(plan: &Plan, name: &str, settings: &Settings) -> Vec<&'static 
 /// loses less, fewer crashes during the restart, or a failpoint that counts fewer calls.
 pub(super) fn in_test_case(test_case: &Plan, at: usize) -> Vec<Plan> {
     let steps = steps(test_case);
-    let Step::Fault(own) = &steps[at] else {
+    let TestCaseStep::Fault(own) = &steps[at] else {
         return Vec::new();
     };
     let step = |fault: &str, settings| {
-        Step::Fault(FaultStep {
+        TestCaseStep::Fault(FaultStep {
             fault: fault.into(),
             seed: own.seed,
             settings,
@@ -49,7 +49,7 @@ pub(super) fn in_test_case(test_case: &Plan, at: usize) -> Vec<Plan> {
         milder_crashes(test_case, &own.fault, &own.settings),
         Failpoint::of(&own.settings),
     );
-    let mut unaimed = vec![Step::reopen()];
+    let mut unaimed = vec![TestCaseStep::reopen()];
     unaimed.extend(milder.iter().map(|it| step(it, Settings::default())));
     if failpoint.is_some() && fault::find(&own.fault).is_some_and(is_crash) {
         unaimed.push(step(
@@ -75,7 +75,7 @@ pub(super) fn in_test_case(test_case: &Plan, at: usize) -> Vec<Plan> {
             others.extend(sooner(&failpoint).iter().map(|it| (at, aimed_at(it))));
         }
     }
-    let replaced = |(place, step): (usize, Step)| {
+    let replaced = |(place, step): (usize, TestCaseStep)| {
         let left = |it| {
             if it == at {
                 starts::count(&step)
@@ -99,7 +99,7 @@ pub(super) fn in_test_case(test_case: &Plan, at: usize) -> Vec<Plan> {
 
 /// Where the restart of the fault at `at` may have come. One with a failpoint strikes in a later step, mostly the next or the last.
 /// After a failed call, the store may go on until the next restart.
-fn places(steps: &[Step], at: usize) -> BTreeSet<usize> {
+fn places(steps: &[TestCaseStep], at: usize) -> BTreeSet<usize> {
     if !steps[at].is_aimed() {
         return [at].into();
     }

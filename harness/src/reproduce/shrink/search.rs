@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use partita_delta_debug::Shrinker;
 use partita_nemesis::fault::Failpoint;
 
-use super::guesses::{Evidence, restarts};
+use super::guesses::{FailedPlan, restarts};
 use super::plan_reductions::{RATE_MIN, changed, end_at, with_clients, with_rate, with_requests, with_seed};
 use super::progress::Progress;
 use super::sighting::Nearness;
@@ -162,8 +162,8 @@ impl<'a, 'b> Search<'a, 'b> {
         &self.trials.best().plan
     }
 
-    pub(super) fn evidence(&self) -> Evidence<'_> {
-        Evidence {
+    pub(super) fn evidence(&self) -> FailedPlan<'_> {
+        FailedPlan {
             plan: self.plan(),
             sighting: &self.trials.best().sighting,
         }

@@ -12,7 +12,7 @@ use super::search::{GROUPS, Search};
 use super::test_case_reductions::{
     self, Choice, all, loose_calls, reseeded, restarts, without, without_writes, writes,
 };
-use crate::plan::{Plan, Step};
+use crate::plan::{Plan, TestCaseStep};
 
 /// With so many seeds a test case from virtual time is tried alone. Without the test cases before it, its threads run in another order.
 const SEEDS: u64 = 32;
@@ -41,7 +41,7 @@ impl Search<'_, '_> {
     pub(super) fn fewer_starts(&mut self) -> anyhow::Result<()> {
         self.leave_out_steps(restarts, Grain::Coarse, 0)?;
         // A failpoint counts calls, and so needs most steps until it strikes.
-        if self.steps().iter().rev().skip(2).any(Step::is_aimed) {
+        if self.steps().iter().rev().skip(2).any(TestCaseStep::is_aimed) {
             self.plainer_faults()?;
         }
         Ok(())
@@ -84,7 +84,7 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    fn steps(&self) -> &[Step] {
+    fn steps(&self) -> &[TestCaseStep] {
         test_case_reductions::steps(self.plan())
     }
 

@@ -10,21 +10,21 @@ use partita_nemesis::fault;
 use rand::RngExt;
 
 use super::plan_reductions::changed;
-use crate::plan::{Plan, Step};
+use crate::plan::{Plan, TestCaseStep};
 use crate::reproduce::starts::{self, Heir};
 
-pub(super) fn steps(test_case: &Plan) -> &[Step] {
+pub(super) fn steps(test_case: &Plan) -> &[TestCaseStep] {
     test_case.steps.as_deref().unwrap_or_default()
 }
 
 /// Chooses the positions of some steps. Once some of those are gone, it must choose the rest of them.
-pub(super) type Choice = fn(&[Step]) -> Vec<usize>;
+pub(super) type Choice = fn(&[TestCaseStep]) -> Vec<usize>;
 
-pub(super) fn all(steps: &[Step]) -> Vec<usize> {
+pub(super) fn all(steps: &[TestCaseStep]) -> Vec<usize> {
     (0..steps.len()).collect()
 }
 
-pub(super) fn restarts(steps: &[Step]) -> Vec<usize> {
+pub(super) fn restarts(steps: &[TestCaseStep]) -> Vec<usize> {
     (0..steps.len())
         .filter(|&at| starts::count(&steps[at]) > 0)
         .collect()
@@ -32,11 +32,11 @@ pub(super) fn restarts(steps: &[Step]) -> Vec<usize> {
 
 /// The calls that can go in groups. A group would mostly pass if it took along a restart, the call in which a fault strikes, or
 /// the space of later calls.
-pub(super) fn loose_calls(steps: &[Step]) -> Vec<usize> {
+pub(super) fn loose_calls(steps: &[TestCaseStep]) -> Vec<usize> {
     let is_loose = |&at: &usize| {
         starts::count(&steps[at]) == 0
             && steps[at].call().is_some_and(|op| op.f != "create-space")
-            && !steps[..at].last().is_some_and(Step::is_aimed)
+            && !steps[..at].last().is_some_and(TestCaseStep::is_aimed)
     };
     (0..steps.len()).filter(is_loose).collect()
 }
@@ -58,14 +58,14 @@ pub(super) fn without(test_case: &Plan, gone: &[usize]) -> Vec<Plan> {
 }
 
 /// How many writes a batch or a load has. Other steps have none.
-pub(super) fn writes(step: &Step) -> usize {
+pub(super) fn writes(step: &TestCaseStep) -> usize {
     step.call().map_or(0, |op| op.value.member("value").items().len())
 }
 
 /// The test case without these writes, which are counted through all its batches. A store need not take an empty batch, so that goes.
 pub(super) fn without_writes(test_case: &Plan, gone: Range<usize>) -> Option<Plan> {
     let mut numbers = 0..;
-    let smaller = |step: &Step| {
+    let smaller = |step: &TestCaseStep| {
         let Some(op) = step.call() else {
             return Some(step.clone());
         };
@@ -79,7 +79,7 @@ pub(super) fn without_writes(test_case: &Plan, gone: Range<usize>) -> Option<Pla
         let left = Some(Vec::from_iter(left.map(|it| it.0.clone()))).filter(|it| !it.is_empty())?;
         let members = members.entries().iter().cloned();
         let value = Value::map(members.chain([("value".into(), Value::List(left))]));
-        Some(Step::of(&Op { value, ..op }))
+        Some(TestCaseStep::of(&Op { value, ..op }))
     };
     let steps = steps(test_case).iter().filter_map(smaller).collect();
     changed(test_case, |plan| plan.steps = Some(steps))
@@ -94,7 +94,7 @@ pub(super) fn reseeded(test_case: &Plan, nth: u64) -> Option<Plan> {
     };
     let mut steps = test_case.steps.clone()?;
     let mut seeds = Vec::from_iter(steps.iter_mut().filter_map(|step| match step {
-        Step::Fault(it) if draws(&it.fault) => Some(&mut it.seed),
+        TestCaseStep::Fault(it) if draws(&it.fault) => Some(&mut it.seed),
         _ => None,
     }));
     // Two faults are seldom lucky at once, so they take turns.

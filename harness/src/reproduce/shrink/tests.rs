@@ -6,7 +6,7 @@ use partita_generator::faults::PlannedFault;
 use partita_generator::{Random, random};
 use rand::RngExt;
 
-use super::guesses::{Evidence, restarts};
+use super::guesses::{FailedPlan, restarts};
 use super::plan_reductions::changed;
 use super::search::Search;
 use super::sighting::{Nearness, Request, Sighting, Span};
@@ -146,7 +146,7 @@ fn the_faults_around_the_lost_write_come_first_and_those_after_the_read_not_at_a
     sighting.certain_ms = 10_400;
     // It was skipped.
     sighting.faults.remove(&4);
-    let evidence = Evidence {
+    let evidence = FailedPlan {
         plan,
         sighting: &sighting,
     };

@@ -11,7 +11,7 @@ use super::test_case_reductions::{steps, writes};
 use super::tests::{self, Fake};
 use super::trials::Trials;
 use crate::plan::tests::{Definition, lacks_disks};
-use crate::plan::{Plan, RunRequest, Step};
+use crate::plan::{Plan, RunRequest, TestCaseStep};
 use crate::reproduce::{small_run, starts};
 use crate::triage::signature::Signature;
 
@@ -77,7 +77,7 @@ fn each_start_keeps_its_options_when_other_restarts_go() {
                 .nth(start)
                 .map_or("", String::as_str)
         };
-        let processes = Vec::from_iter(steps(test_case).split(|it| *it == Step::reopen()));
+        let processes = Vec::from_iter(steps(test_case).split(|it| *it == TestCaseStep::reopen()));
         (1..processes.len())
             .any(|at| !processes[at - 1].is_empty() && [mode(at - 1), mode(at)] == ["mode=c", "mode=b"])
     };

@@ -1,6 +1,6 @@
 //! The plans with which a violation of real time is looked for in virtual time. There it repeats exactly, and shows its requests.
 
-use super::guesses::Evidence;
+use super::guesses::FailedPlan;
 use super::plan_reductions::{changed, with_rate, with_seed};
 use super::{as_test_case, pins};
 use crate::plan::{Plan, failpoints};
@@ -10,7 +10,7 @@ use crate::triage::signature::Signature;
 const RATE: f64 = 100.0;
 
 /// The cheapest first. There are none if virtual time can't run the plan, or would not help.
-pub(super) fn plans(evidence: Evidence<'_>, signature: &Signature) -> Vec<Plan> {
+pub(super) fn plans(evidence: FailedPlan<'_>, signature: &Signature) -> Vec<Plan> {
     let plan = evidence.plan;
     let is_aimed = !plan.faults.is_empty()
         && plan

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant, SystemTime};
 use humantime::format_rfc3339_seconds;
 use partita_stored_run::secrets::load_hidden;
 
-use super::guesses::Evidence;
+use super::guesses::FailedPlan;
 use super::other_ways::trigger_of;
 use super::sighting::{Sighting, Violations};
 use super::{Options, Shrinking, as_test_case, shrink_to, sql_cases};
@@ -84,7 +84,7 @@ pub(crate) fn at_sight(plan: &Plan, run: &Path, suppressions: &[Suppression]) ->
 
 /// What a run had until its violation. A fault that came later, or never, is no trigger.
 pub(super) fn had(plan: &Plan, sighting: &Sighting, signature: &Signature) -> Trigger {
-    let trimmed = Evidence { plan, sighting }
+    let trimmed = FailedPlan { plan, sighting }
         .trimmed()
         .filter(|it| it.test_case().is_none());
     trigger_of(trimmed.as_ref().unwrap_or(plan), signature)

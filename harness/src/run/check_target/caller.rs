@@ -99,7 +99,7 @@ impl<'a> Caller<'a> {
         self.perform(&mut *client, (object, node), op, expected).await
     }
 
-    /// `expected` is as in a [step](partita_history::object::Step) of an example.
+    /// `expected` is as in a [step](partita_history::object::ExampleCall) of an example.
     pub(super) async fn perform(
         &self,
         client: &mut dyn Client,

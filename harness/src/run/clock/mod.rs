@@ -27,7 +27,7 @@ use super::progress::Progress;
 use super::virtual_time::request_times::RequestTimes;
 use super::watchers::online_checker::{self, OnlineChecker, Tap};
 use super::{directory, lock};
-use crate::plan::{Clock, Plan, RunRequest, Step};
+use crate::plan::{Clock, Plan, RunRequest, TestCaseStep};
 
 /// The clock of a plan, as this process has it.
 pub(crate) enum RunClock {
@@ -36,7 +36,7 @@ pub(crate) enum RunClock {
     /// The two sides of [`Clock::Supervised`].
     Supervisor,
     /// With the steps of the test case that went wrong, which the supervisor stores.
-    Controller(Mutex<Option<Vec<Step>>>),
+    Controller(Mutex<Option<Vec<TestCaseStep>>>),
 }
 
 /// The parts of a run that its clock works with.
@@ -223,7 +223,7 @@ impl RunClock {
     }
 
     /// The steps that a controller was to [keep](Self::keep).
-    pub(crate) fn failed_test_case(&self) -> Option<Vec<Step>> {
+    pub(crate) fn failed_test_case(&self) -> Option<Vec<TestCaseStep>> {
         match self {
             RunClock::Controller(failed_test_case) => lock(failed_test_case).clone(),
             _ => None,

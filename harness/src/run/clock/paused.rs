@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use partita_generator::guided_faults::{Change, Guide};
 use partita_nemesis::Cluster;
-use partita_target::Step;
+use partita_target::RelayStep;
 use tokio::runtime::Runtime;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::watch;
@@ -78,7 +78,7 @@ impl PausedClock {
         let (progress, are_abandoned) = (progress.clone(), self.are_abandoned.clone());
         passing.spawn(async move {
             let mut interrupted = None;
-            let goes_on = |step: &Step| {
+            let goes_on = |step: &RelayStep| {
                 if progress.is_interrupted()
                     && interrupted.get_or_insert_with(std::time::Instant::now).elapsed() > GRACE
                 {
@@ -108,7 +108,7 @@ impl PausedClock {
 }
 
 impl Follower {
-    fn goes_on_after(&mut self, step: &Step) -> bool {
+    fn goes_on_after(&mut self, step: &RelayStep) -> bool {
         let elapsed = self.load.as_ref().map(|(began, _)| began.elapsed());
         if let (Some(guide), Some((_, changes)), Some(elapsed)) = (&mut self.guide, &self.load, elapsed) {
             for change in guided_faults::after(guide, &step.sent, elapsed.as_millis() as u64) {

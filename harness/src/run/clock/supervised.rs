@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use super::ClockContext;
 use super::slow_start::SlowStart;
 use crate::os::own_executable;
-use crate::plan::{RunRequest, Step, Until};
+use crate::plan::{RunRequest, TestCaseStep, Until};
 use crate::run::directory;
 use crate::run::job::{Job, Source};
 use crate::run::observe::seen::{Seen, TimeZero};
@@ -22,7 +22,7 @@ use crate::run::observe::seen::{Seen, TimeZero};
 struct Handover {
     seen: Result<Option<Seen>, String>,
     time_zero_us: Option<i64>,
-    failed_test_case: Option<Vec<Step>>,
+    failed_test_case: Option<Vec<TestCaseStep>>,
     facts: BTreeMap<String, String>,
 }
 
@@ -31,7 +31,7 @@ pub(crate) fn hand_over(
     run: ClockContext<'_>,
     seen: anyhow::Result<Option<Seen>>,
     zero: Option<TimeZero>,
-    failed_test_case: Option<Vec<Step>>,
+    failed_test_case: Option<Vec<TestCaseStep>>,
 ) -> anyhow::Result<()> {
     virtual_servers::report(serde_json::to_value(Handover {
         seen: seen.map_err(|error| format!("{error:#}")),

@@ -8,7 +8,7 @@ use nix::time::{ClockId, clock_gettime};
 
 use super::LocalNode;
 use crate::clock::{self, ClockError, ClockFault, ClockKind, Mechanism, Reading, on_own_thread};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::node::OsError;
 
 /// The file from which libfaketime reads the offset, in the node's folder.
@@ -68,19 +68,19 @@ impl LocalNode {
         &self,
         fault: u64,
         changes: BTreeMap<ClockKind, ClockFault>,
-    ) -> Evidence {
+    ) -> FaultEvidence {
         let name = &self.name;
         let stop_time = match self.as_tracer(|| self.clock.begin(self.state().pid(), fault, &changes)) {
             Ok(stop_time) => stop_time,
-            Err(error) => return Evidence::uncertain(format!("{name}: {error}")),
+            Err(error) => return FaultEvidence::uncertain(format!("{name}: {error}")),
         };
         if stop_time.processes == 0 {
-            return Evidence::new(true, format!("{name} is down: the change applies when it starts"));
+            return FaultEvidence::new(true, format!("{name} is down: the change applies when it starts"));
         }
         let Some(leader) = self.state().pid() else {
-            return Evidence::uncertain(format!("{name} is gone"));
+            return FaultEvidence::uncertain(format!("{name} is gone"));
         };
-        let mut evidence: Evidence = changes
+        let mut evidence: FaultEvidence = changes
             .keys()
             .map(|&kind| self.probe_changed(leader, kind))
             .collect();
@@ -91,8 +91,8 @@ impl LocalNode {
     }
 
     /// Reads a clock until it is certain that it is off as intended.
-    fn probe_changed(&self, leader: i32, kind: ClockKind) -> Evidence {
-        let mut evidence = Evidence::default();
+    fn probe_changed(&self, leader: i32, kind: ClockKind) -> FaultEvidence {
+        let mut evidence = FaultEvidence::default();
         let mut readings: Vec<Reading> = Vec::new();
         while readings.len() < READINGS_MIN
             || readings.len() < READINGS_MAX && !readings.iter().any(Reading::is_off)
@@ -114,9 +114,9 @@ impl LocalNode {
         evidence
     }
 
-    pub(in crate::node) fn restore_clocks(&self, fault: u64, kinds: Vec<ClockKind>) -> Evidence {
+    pub(in crate::node) fn restore_clocks(&self, fault: u64, kinds: Vec<ClockKind>) -> FaultEvidence {
         let name = &self.name;
-        let mut evidence = Evidence::default();
+        let mut evidence = FaultEvidence::default();
         // Record how far the clocks got: a changed rate shows only with time.
         for kind in kinds {
             match self.state().pid().map(|leader| self.read_clock(leader, kind)) {
@@ -155,10 +155,10 @@ impl LocalNode {
     }
 
     /// Reads all clocks, and checks that the code that reads them is unpatched.
-    fn probe_restored(&self) -> Evidence {
+    fn probe_restored(&self) -> FaultEvidence {
         let name = &self.name;
         let Some(leader) = self.state().pid() else {
-            return Evidence::new(true, format!("{name} does not run"));
+            return FaultEvidence::new(true, format!("{name} does not run"));
         };
         let readings = self
             .clock
@@ -167,14 +167,14 @@ impl LocalNode {
             .map(|&kind| self.read_clock(leader, kind));
         let readings: Vec<Reading> = match readings.collect() {
             Ok(readings) => readings,
-            Err(ClockError::Gone) => return Evidence::new(true, format!("{name} was killed meanwhile")),
-            Err(error) => return Evidence::uncertain(format!("{name}: {error}")),
+            Err(ClockError::Gone) => return FaultEvidence::new(true, format!("{name} was killed meanwhile")),
+            Err(error) => return FaultEvidence::uncertain(format!("{name}: {error}")),
         };
         let are_as_wanted = readings.iter().all(Reading::is_as_wanted);
         let is_unpatched = self.clock.patched(leader).is_empty();
         // Another fault may have begun or ended in between.
         if !self.clock.is_true() || readings.iter().any(|reading| reading.wanted != (0, 0)) {
-            return Evidence::new(
+            return FaultEvidence::new(
                 are_as_wanted,
                 format!("the clocks of {name} are as other faults set them"),
             );
@@ -185,7 +185,7 @@ impl LocalNode {
             (true, true) => "libfaketime adds no offset",
             (true, false) => "libfaketime still adds an offset",
         };
-        Evidence::new(
+        FaultEvidence::new(
             are_as_wanted && is_unpatched,
             format!("{name} shows our time, and {state}"),
         )
@@ -212,14 +212,14 @@ impl LocalNode {
         shifts.last_key_value().map_or(0, |(_, &ahead)| ahead)
     }
 
-    pub(in crate::node) fn probe_uptime(&self) -> Evidence {
+    pub(in crate::node) fn probe_uptime(&self) -> FaultEvidence {
         let (name, ahead) = (&self.name, self.state().pid().and_then(clock::boot_ahead));
         let note = match ahead {
             Some(0) => format!("{name} has our time since boot"),
             Some(ahead) => format!("{name} has its time since boot {ahead} s ahead of ours"),
             None => format!("the time since boot of {name} can't be read"),
         };
-        Evidence::new(ahead == Some(self.uptime_shift()), note)
+        FaultEvidence::new(ahead == Some(self.uptime_shift()), note)
     }
 }
 

@@ -11,7 +11,7 @@ use crate::disk::{
     self, Awaited, Damage, DamageKind, Disk, DiskSupport, Extent, Failure, FileCall, FilePattern, FuseDisk,
     Hits, IoFault, Loss, Progress, Seen,
 };
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::node::OsError;
 
 /// Where its disk keeps deleted files until their deletion is durable, in its folder.
@@ -167,7 +167,7 @@ impl LocalNode {
         kind: DamageKind,
         files: Option<FilePattern>,
         seed: u64,
-    ) -> (Option<Damage>, Evidence) {
+    ) -> (Option<Damage>, FaultEvidence) {
         let (name, data) = (&self.name, self.data());
         let corrupt = || -> io::Result<_> {
             let Some(damage) = self
@@ -178,27 +178,30 @@ impl LocalNode {
                 let files = FilePattern::suffix(files.as_ref());
                 return Ok((
                     None,
-                    Evidence::uncertain(format!(
+                    FaultEvidence::uncertain(format!(
                         "{name} has no non-empty file{files} that can have such damage"
                     )),
                 ));
             };
-            let evidence = Evidence::new(damage.is_there(&data)?, format!("{name}: {damage}"));
+            let evidence = FaultEvidence::new(damage.is_there(&data)?, format!("{name}: {damage}"));
             self.expect_deliberate_exit(fault, damage.exit_reason());
             Ok((Some(damage), evidence))
         };
-        corrupt().unwrap_or_else(|error| (None, Evidence::uncertain(format!("{name}: {error}"))))
+        corrupt().unwrap_or_else(|error| (None, FaultEvidence::uncertain(format!("{name}: {error}"))))
     }
 
-    pub(in crate::node) fn restore_file(&self, damage: Damage) -> (bool, Evidence) {
+    pub(in crate::node) fn restore_file(&self, damage: Damage) -> (bool, FaultEvidence) {
         let (name, file) = (&self.name, damage.file.display());
         let (is_undone, mut evidence) = match damage.restore(&self.data()) {
-            Ok(true) => (true, Evidence::new(true, format!("{name}: {file} is restored"))),
+            Ok(true) => (
+                true,
+                FaultEvidence::new(true, format!("{name}: {file} is restored")),
+            ),
             Ok(false) => {
                 let note = format!("{name} has overwritten the damage in {file}, or removed the file");
-                (damage.is_undone_by_writing(), Evidence::new(true, note))
+                (damage.is_undone_by_writing(), FaultEvidence::new(true, note))
             }
-            Err(error) => (false, Evidence::uncertain(format!("{name}: {error}"))),
+            Err(error) => (false, FaultEvidence::uncertain(format!("{name}: {error}"))),
         };
         if !is_undone {
             evidence.note(format!("{name} may still exit because of what it has lost"));

@@ -51,7 +51,7 @@ use super::{CommandSpec, OsError, ProcessState};
 use crate::cgroup_freezer::{self, Freezer};
 use crate::clock::NodeClock;
 use crate::disk::{DamageTurns, Disk, SyncInterceptor};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::mark::Mark;
 use crate::namespaces::NetnsThread;
 use crate::thread_stall::{Stalls, TracerTurn, Untraced};
@@ -266,11 +266,11 @@ impl LocalNode {
         self.root.get_or_init(|| root);
     }
 
-    pub(super) fn probe_program(&self) -> Evidence {
+    pub(super) fn probe_program(&self) -> FaultEvidence {
         let command = self.command().unwrap_or_default();
         let is_it = self.state().pid().is_some_and(|pid| runs(pid, &command));
         let verb = if is_it { "runs" } else { "does not run" };
-        Evidence::new(
+        FaultEvidence::new(
             is_it,
             format!("{} {verb} {}", self.name, command.program.display()),
         )

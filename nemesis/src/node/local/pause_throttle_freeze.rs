@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::{Held, LocalNode, Worker, poll};
 use crate::cgroup_freezer::{self, Freezer};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::node::ProcessState;
 use crate::procfs;
 
@@ -28,9 +28,9 @@ impl LocalNode {
         self.process.resume()
     }
 
-    pub(in crate::node) fn probe_pause(&self, pid: i32, stopped: bool) -> Evidence {
+    pub(in crate::node) fn probe_pause(&self, pid: i32, stopped: bool) -> FaultEvidence {
         let name = &self.name;
-        let mut evidence = Evidence::default();
+        let mut evidence = FaultEvidence::default();
         poll(TIMEOUT, || {
             let threads = procfs::live_family(pid)
                 .into_iter()
@@ -44,11 +44,11 @@ impl LocalNode {
             );
             // Another fault may have killed it.
             evidence = if all == 0 || self.state().pid() != Some(pid) {
-                Evidence::new(matching == all && !stopped, format!("{name} (pid {pid}) is gone"))
+                FaultEvidence::new(matching == all && !stopped, format!("{name} (pid {pid}) is gone"))
             } else {
                 let state = if stopped { "stopped (T)" } else { "not stopped" };
                 let note = format!("{matching} of {all} threads of {name} (pid {pid}) are {state}");
-                Evidence::new(matching == all, note)
+                FaultEvidence::new(matching == all, note)
             };
             evidence.is_certain()
         });
@@ -107,25 +107,25 @@ impl LocalNode {
         Ok(())
     }
 
-    pub(in crate::node) fn probe_freeze(&self, fault: u64) -> Evidence {
+    pub(in crate::node) fn probe_freeze(&self, fault: u64) -> FaultEvidence {
         let name = &self.name;
-        let mut evidence = Evidence::uncertain(format!("{name} was thawed already"));
+        let mut evidence = FaultEvidence::uncertain(format!("{name} was thawed already"));
         poll(TIMEOUT, || {
             if let Some(Held::Frozen(pid, freezer)) = self.held.lock().get(&fault) {
                 let (is_frozen, group) = (freezer.is_frozen(), freezer.group(*pid).unwrap_or_default());
                 let state = if is_frozen { "frozen" } else { "not frozen" };
                 let note = format!("{name} (pid {pid}) is {state} in {group}, {}", freezer.means());
-                evidence = Evidence::new(is_frozen, note);
+                evidence = FaultEvidence::new(is_frozen, note);
             }
             evidence.is_certain()
         });
         evidence
     }
 
-    pub(in crate::node) fn thaw(&self, fault: u64) -> Evidence {
+    pub(in crate::node) fn thaw(&self, fault: u64) -> FaultEvidence {
         let name = &self.name;
         let Some(Held::Frozen(pid, freezer)) = self.take_held(fault) else {
-            return Evidence::new(true, format!("{name} was thawed already"));
+            return FaultEvidence::new(true, format!("{name} was thawed already"));
         };
         drop(freezer);
         let is_inside = cgroup_freezer::is_in_one(pid);
@@ -134,6 +134,6 @@ impl LocalNode {
             true => "is still in a control group of ours",
             false => "is back in its control group",
         };
-        Evidence::new(!is_inside, format!("{name} (pid {pid}) {state}"))
+        FaultEvidence::new(!is_inside, format!("{name} (pid {pid}) {state}"))
     }
 }

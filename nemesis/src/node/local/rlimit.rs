@@ -6,7 +6,7 @@ use rustix::process::{self, Pid, prlimit};
 use serde::{Deserialize, Serialize};
 
 use super::{ExpectedExit, Held, LocalNode};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::procfs;
 
 /// A resource that can be limited.
@@ -48,19 +48,19 @@ const FILE_DESCRIPTORS: Limit = Limit {
 };
 
 impl LocalNode {
-    pub(in crate::node) fn lower_limit(&self, fault: u64, resource: Resource) -> Evidence {
+    pub(in crate::node) fn lower_limit(&self, fault: u64, resource: Resource) -> FaultEvidence {
         let limit = match resource {
             Resource::Memory => MEMORY,
             Resource::FileDescriptors => FILE_DESCRIPTORS,
         };
         let (name, before) = (&self.name, BTreeMap::new());
         let Some(leader) = self.state().pid() else {
-            return Evidence::uncertain(format!("{name} is gone"));
+            return FaultEvidence::uncertain(format!("{name} is gone"));
         };
         // First, because it may exit at once.
         let expected = ExpectedExit::ThisProcess(limit.exit_reason.into());
         self.process.expect_exit(fault, Some(expected));
-        let (mut lowered, mut evidence) = (Lowered { limit, before }, Evidence::default());
+        let (mut lowered, mut evidence) = (Lowered { limit, before }, FaultEvidence::default());
         for pid in procfs::live_family(leader) {
             match lowered.lower(pid) {
                 // If the limit can't be read back, the process has already exited because of it.
@@ -78,8 +78,8 @@ impl LocalNode {
         evidence
     }
 
-    pub(in crate::node) fn restore_limit(&self, fault: u64) -> Evidence {
-        let mut evidence = Evidence::default();
+    pub(in crate::node) fn restore_limit(&self, fault: u64) -> FaultEvidence {
+        let mut evidence = FaultEvidence::default();
         if let Some(Held::Limits(lowered)) = self.take_held(fault) {
             let limit = lowered.limit;
             // Shows whether the limit mattered: one that no process comes near does nothing.

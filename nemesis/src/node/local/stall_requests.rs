@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::{Held, LocalNode, Worker, poll};
-use crate::fault_evidence::Evidence;
+use crate::fault_evidence::FaultEvidence;
 use crate::thread_stall::{StallOptions, StallRecord, Stalls};
 
 /// How long the first system call may take to come.
@@ -36,17 +36,17 @@ impl LocalNode {
         self.stalls(fault).map(|it| it.record()).unwrap_or_default()
     }
 
-    pub(in crate::node) fn probe_stalls(&self, fault: u64) -> Evidence {
+    pub(in crate::node) fn probe_stalls(&self, fault: u64) -> FaultEvidence {
         let record = || self.stalls_so_far(fault);
         poll(TIMEOUT, || record().first.is_some());
         let StallRecord { first, refusal, .. } = record();
         match first {
-            Some(first) => Evidence::new(true, format!("{}: {first}", self.name)),
+            Some(first) => FaultEvidence::new(true, format!("{}: {first}", self.name)),
             None => {
                 let why = refusal.map_or("none made a system call".into(), |error| {
                     format!("ptrace: {error}")
                 });
-                Evidence::uncertain(format!("no thread of {} was stalled yet: {why}", self.name))
+                FaultEvidence::uncertain(format!("no thread of {} was stalled yet: {why}", self.name))
             }
         }
     }

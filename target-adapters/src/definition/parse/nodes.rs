@@ -14,7 +14,7 @@ use crate::definition::placeholders::MEMBERS;
 use crate::definition::shipped_role;
 use crate::definition::template::Template;
 use crate::definition::toml_schema::{self, Steps, Text};
-use crate::definition::validated::{NodeSpec, Ready, RoleSpec, Step};
+use crate::definition::validated::{NodeSpec, Ready, RoleSpec, SetupStep};
 
 /// The placeholders that are known at each stage of a node's life.
 pub(super) struct Words<'a> {
@@ -130,7 +130,7 @@ impl Source<'_> {
         key: &str,
         table: &Option<Spanned<Steps>>,
         words: &Words<'_>,
-    ) -> Result<Vec<Step>, String> {
+    ) -> Result<Vec<SetupStep>, String> {
         let steps = self.steps(key, table, words.at_start, &mut words.bootstrapped.to_vec())?;
         let wrong = |message| Err(self.wrong(table.as_ref().map_or(0..0, Spanned::span), message));
         if steps.iter().any(|step| !step.save.is_empty()) {

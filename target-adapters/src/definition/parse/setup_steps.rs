@@ -7,7 +7,7 @@ use super::requests::request_keys;
 use crate::definition::extract_from_response::Condition;
 use crate::definition::saved_values::Origin;
 use crate::definition::toml_schema::{self, Steps, Text, Variables};
-use crate::definition::validated::{Query, Step};
+use crate::definition::validated::{Query, SetupStep};
 
 impl Source<'_> {
     /// `saved` holds the names of the values that earlier steps save, and gets those of these steps.
@@ -17,7 +17,7 @@ impl Source<'_> {
         steps: &Option<Spanned<Steps>>,
         of_node: &[&str],
         saved: &mut Vec<String>,
-    ) -> Result<Vec<Step>, String> {
+    ) -> Result<Vec<SetupStep>, String> {
         let Some(steps) = steps else { return Ok(Vec::new()) };
         let known = |saved: &[String]| {
             [
@@ -31,7 +31,7 @@ impl Source<'_> {
             Steps::Command(words) => {
                 let (known, command) = (known(saved), toml_schema::Words(words.0.clone()));
                 let known = Vec::from_iter(known.iter().map(String::as_str));
-                return Ok(vec![Step {
+                return Ok(vec![SetupStep {
                     name: key.to_owned(),
                     role: None,
                     query: Query::Command(self.command(&Spanned::new(steps.span(), command), &known)?),
@@ -51,7 +51,7 @@ impl Source<'_> {
                 self.parse(until, |_| Condition::parse(&template.fill(|_, _| "1".into())))?;
                 Ok::<_, String>(template)
             });
-            all.push(Step {
+            all.push(SetupStep {
                 name: format!("step {number} of {key}"),
                 role: self.addressee(step.role.as_ref(), step.command.is_none())?,
                 query: self.step_query(table, &known)?,
@@ -65,7 +65,11 @@ impl Source<'_> {
     }
 
     /// The steps of `[cluster] settle`, which are repeated until they succeed.
-    pub(super) fn settle(&self, table: &Option<Spanned<Steps>>, words: &[&str]) -> Result<Vec<Step>, String> {
+    pub(super) fn settle(
+        &self,
+        table: &Option<Spanned<Steps>>,
+        words: &[&str],
+    ) -> Result<Vec<SetupStep>, String> {
         let mut steps = self.later_steps("[cluster] settle", table, words)?;
         steps.iter_mut().for_each(|step| step.is_retried = true);
         Ok(steps)
@@ -77,7 +81,7 @@ impl Source<'_> {
         key: &str,
         table: &Option<Spanned<Steps>>,
         words: &[&str],
-    ) -> Result<Vec<Step>, String> {
+    ) -> Result<Vec<SetupStep>, String> {
         let mut saved = Vec::new();
         let steps = self.steps(key, table, words, &mut saved)?;
         match table.as_ref().filter(|_| !saved.is_empty()) {
@@ -86,7 +90,11 @@ impl Source<'_> {
         }
     }
 
-    fn step_query(&self, table: &Spanned<toml_schema::Step>, words: &[&str]) -> Result<Query, String> {
+    fn step_query(
+        &self,
+        table: &Spanned<toml_schema::SetupStepTable>,
+        words: &[&str],
+    ) -> Result<Query, String> {
         let step = table.get_ref();
         let keys = request_keys!(step, get GET, put PUT, post POST, patch PATCH, delete DELETE; port);
         match (self.request_spec(&keys, words)?, &step.command, &step.program) {

@@ -7,13 +7,13 @@ use serde::de::{Error, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use toml::Spanned;
 
-use super::Step;
+use super::SetupStepTable;
 use crate::definition::toml_values::{Words, WordsVisitor};
 
 /// One command, or a list of steps.
 pub(in crate::definition) enum Steps {
     Command(Words),
-    List(Vec<Spanned<Step>>),
+    List(Vec<Spanned<SetupStepTable>>),
 }
 
 impl<'de> Deserialize<'de> for Steps {
@@ -57,7 +57,7 @@ impl<'de> Visitor<'de> for StepsVisitor {
 /// Not `untagged`, which would lose the positions in the file.
 enum WordOrStep {
     Word(String),
-    Step(Box<Step>),
+    Step(Box<SetupStepTable>),
 }
 
 impl<'de> Deserialize<'de> for WordOrStep {

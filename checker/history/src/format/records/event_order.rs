@@ -16,7 +16,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use super::map_calls::MapCalls;
 use super::unordered_operations::{Row, Rows, Timestamp};
 use super::used_columns::{UsedColumns, is_blank};
-use crate::format::canonical_functions::{self, Evidence};
+use crate::format::canonical_functions::{self, FunctionUsage};
 use crate::format::history_builder::Builder;
 use crate::format::outcome_words::is_mismatch;
 use crate::format::time::{Unit, is_fraction, nanoseconds};
@@ -270,14 +270,14 @@ impl Rows {
     }
 
     fn name_functions(&mut self, options: &Options) -> Result<Vec<String>, ReadError> {
-        let mut evidence: Vec<Evidence> = self
+        let mut evidence: Vec<FunctionUsage> = self
             .functions
             .names
             .iter()
-            .map(|name| Evidence {
+            .map(|name| FunctionUsage {
                 name: name.clone(),
                 is_text: true,
-                ..Evidence::default()
+                ..FunctionUsage::default()
             })
             .collect();
         let says = |value: &Value| !value.is_null() && *value != Value::from("") && *value != Value::Int(0);

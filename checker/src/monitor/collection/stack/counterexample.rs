@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::peel::{Step, Stuck};
+use super::peel::{ItemStep, Stuck};
 use crate::monitor::collection::Conflict;
 use crate::monitor::collection::item_table::ItemTable;
 use crate::monitor::collection::presence_intervals::Cover;
@@ -44,7 +44,7 @@ pub(super) fn counterexample(table: &ItemTable, stuck: &Stuck) -> Conflict {
 fn close(
     beginning: u32,
     at_most: usize,
-    reason: impl Fn(u32) -> Option<(Vec<u32>, Step)>,
+    reason: impl Fn(u32) -> Option<(Vec<u32>, ItemStep)>,
 ) -> Option<Conflict> {
     let mut conflict = Conflict::between([beginning]);
     let mut is_in = BTreeSet::from([beginning]);

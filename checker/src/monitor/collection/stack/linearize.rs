@@ -4,7 +4,7 @@
 //! item had to be there in the gaps where they are. So the next item fits in between two neighbouring operations,
 //! with all of its own side by side: whatever is on the stack there, is there again afterwards.
 
-use super::peel::{Peeled, Step};
+use super::peel::{ItemStep, Peeled};
 use crate::monitor::collection::NONE;
 use crate::monitor::collection::item_table::{ItemTable, Moment, Span};
 
@@ -102,7 +102,7 @@ pub(super) fn lay_out(table: &ItemTable, empties: &[(Moment, Span)], peeled: &Pe
     for &(gap, empty) in empties {
         list.insert(list.last_until(gap), gap, empty.operation);
     }
-    let mut steps: Vec<Step> = Vec::new();
+    let mut steps: Vec<ItemStep> = Vec::new();
     for &i in &peeled.items {
         let item = &table.items[i as usize];
         let mut after = list.last_until(item.first_end() - 1);

@@ -11,7 +11,7 @@ use crate::monitor::collection::item_table::{ItemTable, Moment, Span};
 
 /// An operation of an item: putting it in, the peeks in the order of invocations, taking it.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Step {
+pub(super) struct ItemStep {
     pub(super) operation: u32,
     pub(super) item: u32,
     /// The gaps in which it may happen, all other operations of the item considered.
@@ -22,7 +22,7 @@ pub(super) struct Step {
 
 /// All steps by item.
 pub(super) struct Steps {
-    pub(super) all: Vec<Step>,
+    pub(super) all: Vec<ItemStep>,
     /// For each item, its first step; and the number of steps.
     firsts: Vec<u32>,
 }
@@ -33,7 +33,7 @@ impl Steps {
         let mut firsts = Vec::with_capacity(table.items.len() + 1);
         for (i, item) in (0..).zip(&table.items) {
             firsts.push(all.len() as u32);
-            let step = |span: &Span, window| Step {
+            let step = |span: &Span, window| ItemStep {
                 operation: span.operation,
                 item: i,
                 window,
@@ -57,7 +57,7 @@ impl Steps {
     }
 
     /// The steps of an item.
-    pub(super) fn of(&self, item: u32) -> &[Step] {
+    pub(super) fn of(&self, item: u32) -> &[ItemStep] {
         let (from, until) = self.range(item);
         &self.all[from as usize..until as usize]
     }
@@ -72,7 +72,7 @@ pub(super) struct Peeled {
 /// The items that can't be peeled off, and the steps that have no gap.
 pub(super) struct Stuck {
     pub(super) items: Vec<u32>,
-    pub(super) steps: Vec<Step>,
+    pub(super) steps: Vec<ItemStep>,
 }
 
 /// `counts` says how many items had to be there in each gap.
@@ -163,7 +163,7 @@ impl Peeling {
             *next += 1;
         }
         let is_present: Vec<bool> = table.items.iter().map(|item| item.presence().is_some()).collect();
-        let end = |step: &Step| match is_present[step.item as usize] {
+        let end = |step: &ItemStep| match is_present[step.item as usize] {
             true => step.window.1,
             false => 0,
         };

@@ -19,7 +19,7 @@ use rand::seq::IndexedRandom;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
 
-use crate::plan::{self, FaultStep, Plan, Step};
+use crate::plan::{self, FaultStep, Plan, TestCaseStep};
 use crate::run::cluster::startup::LiveCluster;
 use crate::run::lock;
 
@@ -97,7 +97,7 @@ pub(super) fn drawn_words(plan: &Plan, fault: &dyn Fault, rng: &mut Random) -> S
 }
 
 /// The steps of the test case with this number. The faults of one that is recorded come between calls, since its variants have the others.
-pub(super) fn steps(plan: &Plan, number: u64, is_recorded: bool) -> Vec<Step> {
+pub(super) fn steps(plan: &Plan, number: u64, is_recorded: bool) -> Vec<TestCaseStep> {
     let (rng, all) = (
         &mut random(plan.seed, &format!("life {number}")),
         plan.test_case_faults(),
@@ -112,29 +112,33 @@ pub(super) fn steps(plan: &Plan, number: u64, is_recorded: bool) -> Vec<Step> {
         rng,
     );
     let step = |step| match step {
-        drawn::Step::Call(op) => Step::of(&op),
-        drawn::Step::Fault(fault) => Step::Fault(fault),
+        drawn::DrawnStep::Call(op) => TestCaseStep::of(&op),
+        drawn::DrawnStep::Fault(fault) => TestCaseStep::Fault(fault),
     };
     let mut steps = Vec::from_iter(steps.into_iter().map(step));
-    steps.retain(|step| plan.makes_call(REOPEN) || *step != Step::reopen());
+    steps.retain(|step| plan.makes_call(REOPEN) || *step != TestCaseStep::reopen());
     // No call follows the last fault, so its failpoint can only come in a close or a recovery.
-    if let Some(Step::Fault(last)) = steps.last().filter(|it| it.is_aimed()) {
+    if let Some(TestCaseStep::Fault(last)) = steps.last().filter(|it| it.is_aimed()) {
         steps.push(restart_after(last));
     }
     steps.extend(
         all.iter()
-            .map(|it| Step::Fault(plain(it.name(), rng)))
-            .find(Step::flips_a_bit),
+            .map(|it| TestCaseStep::Fault(plain(it.name(), rng)))
+            .find(TestCaseStep::flips_a_bit),
     );
     steps
 }
 
 /// The calls of these steps, with a failed call at any crash point in every few. Each ends with a restart when the next is due.
-pub(super) fn with_failed_calls(plan: &Plan, mut steps: Vec<Step>, rng: &mut Random) -> Vec<Step> {
-    steps.retain(|it| matches!(it, Step::Call(_)) && *it != Step::reopen());
+pub(super) fn with_failed_calls(
+    plan: &Plan,
+    mut steps: Vec<TestCaseStep>,
+    rng: &mut Random,
+) -> Vec<TestCaseStep> {
+    steps.retain(|it| matches!(it, TestCaseStep::Call(_)) && *it != TestCaseStep::reopen());
     let (faults, mut all) = (Vec::from_iter(failed_call(plan)), Vec::new());
     for calls in steps.chunks(rng.random_range(CALLS_PER_FAILURE)) {
-        all.extend(draw(plan, &faults, true, rng).map(Step::Fault));
+        all.extend(draw(plan, &faults, true, rng).map(TestCaseStep::Fault));
         all.extend_from_slice(calls);
     }
     all
@@ -158,15 +162,15 @@ fn draw(plan: &Plan, faults: &[&'static dyn Fault], may_aim: bool, rng: &mut Ran
 }
 
 /// A restart during which this fault may strike: the same crash between two calls, or a clean reopen.
-fn restart_after(aimed: &FaultStep) -> Step {
+fn restart_after(aimed: &FaultStep) -> TestCaseStep {
     match fault::find(&aimed.fault).is_some_and(plan::is_crash)
         && !aimed.seed.is_multiple_of(REOPEN_ONE_IN.into())
     {
-        true => Step::Fault(FaultStep {
+        true => TestCaseStep::Fault(FaultStep {
             settings: Settings::default(),
             ..aimed.clone()
         }),
-        false => Step::reopen(),
+        false => TestCaseStep::reopen(),
     }
 }
 

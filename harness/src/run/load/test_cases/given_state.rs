@@ -48,7 +48,7 @@ impl TestCase<'_> {
         self.record_fault(fault, &[FaultPhase::Healed], "the store was started on that data");
         self.restarted(RESTART)?;
         let verify = self.caller.verify();
-        self.live(verify.iter().map(crate::plan::Step::of).collect())
+        self.live(verify.iter().map(crate::plan::TestCaseStep::of).collect())
             .await
     }
 

@@ -7,7 +7,7 @@ use partita_generator::failpoints::THEN;
 use partita_nemesis::disk::{Extent, RecordedCall, Tree};
 use partita_nemesis::fault::{self, Failpoint};
 
-use crate::plan::{FaultStep, Step, failpoints};
+use crate::plan::{FaultStep, TestCaseStep, failpoints};
 
 /// What ties a test case to the recording of its disk.
 #[derive(Debug, Default)]
@@ -83,7 +83,7 @@ pub(super) struct CrashState {
 /// A test case that is over.
 pub(super) struct Lived {
     /// A fault that never struck is `None`.
-    pub(super) steps: Vec<Option<Step>>,
+    pub(super) steps: Vec<Option<TestCaseStep>>,
     pub(super) marks: Marks,
     pub(super) calls: Vec<RecordedCall>,
     /// The positions at which the node was started.
@@ -146,7 +146,7 @@ impl Lived {
             return None;
         };
         match &self.steps[at] {
-            Some(Step::Fault(step)) => Some((at, step)),
+            Some(TestCaseStep::Fault(step)) => Some((at, step)),
             _ => None,
         }
     }
@@ -155,7 +155,11 @@ impl Lived {
     pub(super) fn activity(&self, span: &Span) -> &str {
         match (span.during, &self.steps[span.steps - 1]) {
             (During::Recovery(_), _) | (_, None) => "recovery",
-            (_, Some(Step::Call(text))) if text.starts_with(partita_history::ordered_map::MAINTAIN) => text,
+            (_, Some(TestCaseStep::Call(text)))
+                if text.starts_with(partita_history::ordered_map::MAINTAIN) =>
+            {
+                text
+            }
             (_, Some(step)) => step.function(),
         }
     }
@@ -170,20 +174,20 @@ impl Lived {
     }
 
     /// The steps up to this moment, with a fault that strikes then.
-    pub(super) fn steps_with(&self, moment: &Moment<'_>, mut fault: FaultStep) -> Vec<Step> {
+    pub(super) fn steps_with(&self, moment: &Moment<'_>, mut fault: FaultStep) -> Vec<TestCaseStep> {
         let mut steps = self.steps[..moment.span.steps].to_vec();
         match (self.fault_of(moment.span), moment.failpoint()) {
-            (None, None) => steps.push(Some(Step::Fault(fault))),
+            (None, None) => steps.push(Some(TestCaseStep::Fault(fault))),
             (None, Some(failpoint)) => {
                 fault.settings = failpoints::with(&fault.settings, failpoint.to_string());
-                steps.insert(steps.len() - 1, Some(Step::Fault(fault)));
+                steps.insert(steps.len() - 1, Some(TestCaseStep::Fault(fault)));
             }
             (Some((at, first)), failpoint) => {
                 let settings = match Failpoint::of(&first.settings).zip(failpoint) {
                     Some((own, next)) => failpoints::with(&first.settings, own.and_then(next).to_string()),
                     None => failpoints::with_word(&first.settings, THEN, fault.fault),
                 };
-                steps[at] = Some(Step::Fault(FaultStep {
+                steps[at] = Some(TestCaseStep::Fault(FaultStep {
                     settings,
                     ..first.clone()
                 }));
@@ -193,7 +197,11 @@ impl Lived {
     }
 
     /// The steps after this moment, until so many of them have used the disk.
-    pub(super) fn later_steps(&self, moment: &Moment<'_>, writing: usize) -> impl Iterator<Item = &Step> {
+    pub(super) fn later_steps(
+        &self,
+        moment: &Moment<'_>,
+        writing: usize,
+    ) -> impl Iterator<Item = &TestCaseStep> {
         let first = moment.span.steps;
         let mut later = self
             .marks

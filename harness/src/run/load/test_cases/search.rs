@@ -26,7 +26,7 @@ use super::pace::{Pace, time_for_states};
 use super::ranking::{Way, rank};
 use super::test_case::{TestCase, Trouble};
 use super::variants::{self, Variant};
-use crate::plan::{FaultStep, Plan, Step};
+use crate::plan::{FaultStep, Plan, TestCaseStep};
 
 /// Crash states get so many times as long as the test cases take. Where calls fail they get less, since each failed call needs
 /// a test case of its own.
@@ -47,7 +47,7 @@ struct Suspect {
     place: Place,
     state: CrashState,
     /// They lead to the same state if the store makes the same calls again.
-    steps: Vec<Step>,
+    steps: Vec<TestCaseStep>,
     events: Vec<OpEvent>,
     inventory: Inventory,
     repeats: u32,
@@ -243,7 +243,7 @@ impl<'a> Search<'a> {
         };
         // A call of another thread may never come again, and must not stay the most urgent.
         search.cover(&variant.call, &variant.contexts);
-        if lived.steps.iter().flatten().any(Step::is_aimed) {
+        if lived.steps.iter().flatten().any(TestCaseStep::is_aimed) {
             search.visit(&variant.call, variant.fault, variant.is_after);
             self.tried.faults.insert(variant.fault.into());
         }
@@ -338,11 +338,15 @@ impl<'a> Search<'a> {
             let later = lived
                 .later_steps(moment, 3)
                 .filter(|_| moment.span.during == During::Step);
-            steps.extend(later.take_while(|it| matches!(it, Step::Call(_))).cloned());
+            steps.extend(
+                later
+                    .take_while(|it| matches!(it, TestCaseStep::Call(_)))
+                    .cloned(),
+            );
             if let Some(verify) = test_case.caller.verify().filter(|_| failure == Failure::Error) {
                 // Only a restart ends a failed call.
-                steps.extend(matches!(moment.span.during, During::FailedCall(_)).then(Step::reopen));
-                steps.push(Step::of(&verify));
+                steps.extend(matches!(moment.span.during, During::FailedCall(_)).then(TestCaseStep::reopen));
+                steps.push(TestCaseStep::of(&verify));
             }
             self.suspect = Some(Suspect {
                 exit,
@@ -361,7 +365,7 @@ impl<'a> Search<'a> {
         deadline: Instant,
     ) -> anyhow::Result<()> {
         let (run, mut steps, place) = (test_case.run, test_case.steps_until(None), self.place_for(false));
-        let Some(Step::Fault(last)) = steps.pop() else {
+        let Some(TestCaseStep::Fault(last)) = steps.pop() else {
             return Ok(());
         };
         let mut reader = Reader::begin(test_case, disk, place).await?;
@@ -374,7 +378,7 @@ impl<'a> Search<'a> {
                 continue;
             };
             reader.end().await?;
-            steps.push(Step::Fault(FaultStep { seed, ..last.clone() }));
+            steps.push(TestCaseStep::Fault(FaultStep { seed, ..last.clone() }));
             self.suspect = Some(Suspect::new(
                 test_case,
                 last.fault,
@@ -447,7 +451,7 @@ impl Suspect {
         fault: String,
         (failure, place): (Failure, Place),
         state: CrashState,
-        steps: Vec<Step>,
+        steps: Vec<TestCaseStep>,
     ) -> Suspect {
         Suspect {
             events: test_case.caller.events_until(state.events),

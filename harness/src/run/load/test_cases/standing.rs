@@ -15,7 +15,7 @@ const ERRORS_MAX: u32 = 3;
 const UNKNOWN_MAX: u32 = 6;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(super) enum CallOutcome {
     Succeeded,
     Failed,
     /// It has failed, and a fault that has struck is still in force.
@@ -64,21 +64,21 @@ impl Standing {
         self.errors >= UNKNOWN_MAX
     }
 
-    pub(super) fn note(&mut self, f: &str, outcome: Outcome) {
+    pub(super) fn note(&mut self, f: &str, outcome: CallOutcome) {
         self.errors += u32::from(match outcome {
-            Outcome::Succeeded => false,
-            Outcome::Failed => !must_work(f) && f != MAINTAIN,
-            Outcome::FailedUnderFault => true,
+            CallOutcome::Succeeded => false,
+            CallOutcome::Failed => !must_work(f) && f != MAINTAIN,
+            CallOutcome::FailedUnderFault => true,
         });
     }
 
     /// Ask once a restart that the call has led to is over.
-    pub(super) fn after(&self, f: &str, outcome: Outcome) -> Next {
+    pub(super) fn after(&self, f: &str, outcome: CallOutcome) -> Next {
         match outcome {
             _ if self.is_unread => Next::Pass,
-            Outcome::Succeeded => Next::Trust,
-            Outcome::Failed if must_work(f) => Next::Retry,
-            Outcome::Failed | Outcome::FailedUnderFault => Next::Pass,
+            CallOutcome::Succeeded => Next::Trust,
+            CallOutcome::Failed if must_work(f) => Next::Retry,
+            CallOutcome::Failed | CallOutcome::FailedUnderFault => Next::Pass,
         }
     }
 }
@@ -94,7 +94,7 @@ fn must_work(f: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::Outcome::{Failed, FailedUnderFault, Succeeded};
+    use super::CallOutcome::{Failed, FailedUnderFault, Succeeded};
     use super::*;
 
     #[test]

@@ -19,7 +19,7 @@ use super::caller::{self, Caller};
 use super::faults::{self, Running};
 use super::moments::{CrashState, During, Marks, Span};
 use super::standing::{self, Next, Standing};
-use crate::plan::{FaultStep, Plan, Step, error_ending, failpoints};
+use crate::plan::{FaultStep, Plan, TestCaseStep, error_ending, failpoints};
 use crate::run::clients::maintenance::VERIFY;
 use crate::run::cluster::fresh_start;
 use crate::run::cluster::setup::RunContext;
@@ -68,9 +68,9 @@ pub(super) struct TestCase<'a> {
     /// Those of its starts, in turn.
     pub(super) commands: Vec<CommandSpec>,
     pub(super) inventory: Inventory,
-    left: VecDeque<Step>,
+    left: VecDeque<TestCaseStep>,
     /// The steps that were taken, each with the number of events before it. A fault that never struck is `None`.
-    pub(super) taken: Vec<(usize, Option<Step>)>,
+    pub(super) taken: Vec<(usize, Option<TestCaseStep>)>,
     /// The fault that waits or is in force, its step, and the position of that in `taken`.
     fault: Option<(Running, FaultStep, usize)>,
     pub(super) faults: u64,
@@ -142,7 +142,7 @@ impl<'a> TestCase<'a> {
     pub(super) async fn start_and_live(
         &mut self,
         disk: Option<RecordedDisk<'a>>,
-        steps: Vec<Step>,
+        steps: Vec<TestCaseStep>,
     ) -> anyhow::Result<Option<Trouble>> {
         let (run, live) = (self.run, self.live);
         self.disk = disk;
@@ -202,7 +202,7 @@ impl<'a> TestCase<'a> {
     }
 
     /// The steps that began within so many events, or all.
-    pub(super) fn steps_until(&self, events: Option<usize>) -> Vec<Step> {
+    pub(super) fn steps_until(&self, events: Option<usize>) -> Vec<TestCaseStep> {
         let taken = self
             .taken
             .iter()
@@ -211,7 +211,7 @@ impl<'a> TestCase<'a> {
     }
 
     /// Takes the steps. When this returns, no fault is in force.
-    pub(super) async fn live(&mut self, steps: Vec<Step>) -> anyhow::Result<Option<Trouble>> {
+    pub(super) async fn live(&mut self, steps: Vec<TestCaseStep>) -> anyhow::Result<Option<Trouble>> {
         self.caller.knows_the_process();
         self.left = steps.into();
         let ended = self.take_steps().await;
@@ -231,7 +231,7 @@ impl<'a> TestCase<'a> {
         let verify = self
             .left
             .iter()
-            .filter_map(Step::call)
+            .filter_map(TestCaseStep::call)
             .find(|op| caller::name(op) == VERIFY);
         if let Some(verify) = verify.filter(|_| !self.caller.worked.contains(VERIFY)) {
             self.call(verify).await?;
@@ -240,7 +240,7 @@ impl<'a> TestCase<'a> {
             while self.goes_on()
                 && let Some(step) = self.left.pop_front()
             {
-                if let (Step::Fault(last), true) = (&step, step.flips_a_bit()) {
+                if let (TestCaseStep::Fault(last), true) = (&step, step.flips_a_bit()) {
                     self.end_fault().await?;
                     self.read_all(true).await?;
                     self.taken.push((self.caller.event_count(), Some(step.clone())));
@@ -279,7 +279,7 @@ impl<'a> TestCase<'a> {
         }
     }
 
-    async fn take(&mut self, step: Step) -> Result<(), End> {
+    async fn take(&mut self, step: TestCaseStep) -> Result<(), End> {
         let call = step.call();
         if let Some(op) = call.as_ref().filter(|op| op.f != REOPEN) {
             let calls = self.inventory.calls(op);
@@ -308,7 +308,7 @@ impl<'a> TestCase<'a> {
             Some(step.clone()).filter(|_| !is_aimed),
         ));
         let how = match step {
-            Step::Fault(step) => {
+            TestCaseStep::Fault(step) => {
                 self.faults += 1;
                 if is_aimed {
                     self.armed_at = self.mark(0);
@@ -321,8 +321,8 @@ impl<'a> TestCase<'a> {
                 running.end().await?;
                 RESTART
             }
-            Step::Call(_) if faults::reopen(self.live).await? => REOPEN,
-            Step::Call(_) => RESTART,
+            TestCaseStep::Call(_) if faults::reopen(self.live).await? => REOPEN,
+            TestCaseStep::Call(_) => RESTART,
         };
         self.restarted(how)?;
         // If a call has failed in the close, the new process must not build on pages that the disk lacks.
@@ -347,11 +347,11 @@ impl<'a> TestCase<'a> {
             .is_some_and(|(running, ..)| cluster.has_struck(running.id))
     }
 
-    fn outcome(&self, result: Option<&Value>) -> standing::Outcome {
+    fn outcome(&self, result: Option<&Value>) -> standing::CallOutcome {
         match result {
-            Some(_) => standing::Outcome::Succeeded,
-            None if self.has_struck() => standing::Outcome::FailedUnderFault,
-            None => standing::Outcome::Failed,
+            Some(_) => standing::CallOutcome::Succeeded,
+            None if self.has_struck() => standing::CallOutcome::FailedUnderFault,
+            None => standing::CallOutcome::Failed,
         }
     }
 
@@ -392,10 +392,10 @@ impl<'a> TestCase<'a> {
         if let Some(visit) = cluster.crash_points().visits.remove(&id) {
             step.settings = failpoints::with(&step.settings, visit.failpoint.within_usual_time().to_string());
             if let Some(cut) = faults::late_cut(self.run.plan, &step) {
-                self.left.push_front(Step::Fault(cut));
+                self.left.push_front(TestCaseStep::Fault(cut));
             }
         }
-        self.taken[position].1 = Some(Step::Fault(step));
+        self.taken[position].1 = Some(TestCaseStep::Fault(step));
         // If it has struck during a reopen or another crash, both faults may have left the node down.
         cluster.restart_excused()?;
         self.restarted(RESTART)

@@ -13,7 +13,7 @@ use super::faults::{self, HOW};
 use super::moments::{During, Lived, Moment};
 use super::ranking::{Turn, Way, rank};
 use super::standing::READS;
-use crate::plan::{Plan, Step, failpoints};
+use crate::plan::{Plan, TestCaseStep, failpoints};
 use crate::run::clients::maintenance::VERIFY;
 
 /// So many variants of a test case have a crash.
@@ -26,7 +26,7 @@ const WRITING_STEPS: [usize; 6] = [1, 2, 3, 5, 8, 20];
 const ERRORS: [&str; 2] = ["error", "short-then-error"];
 
 pub(super) struct Variant {
-    pub(super) steps: Vec<Step>,
+    pub(super) steps: Vec<TestCaseStep>,
     /// So many of them come before its fault.
     pub(super) shared_steps: usize,
     pub(super) fault: &'static str,
@@ -108,18 +108,18 @@ fn variant(plan: &Plan, lived: &Lived, turn: &Turn<'_>, rng: &mut Random) -> Opt
         };
         fault.settings = failpoints::with_word(&faults::drawn_words(plan, failed_call, rng), HOW, how.into());
         // The process that has had the error is the one to watch. Its own work builds on what it remembers wrongly.
-        later.retain(|it| matches!(it, Step::Call(_)) && *it != Step::reopen());
+        later.retain(|it| matches!(it, TestCaseStep::Call(_)) && *it != TestCaseStep::reopen());
         let failed = lived.steps[moment.span.steps - 1].clone();
         let again = failed.filter(|it| it.function() == MAINTAIN && rng.random());
         let others = plan
             .maintenance()
             .into_iter()
             .filter(|it| *it != VERIFY && rng.random_ratio(1, 3));
-        let others = others.map(|it| Step::Call(written(MAINTAIN, &argument(MAINTAIN, [it.into()]))));
+        let others = others.map(|it| TestCaseStep::Call(written(MAINTAIN, &argument(MAINTAIN, [it.into()]))));
         later = again.into_iter().chain(later).chain(others).collect();
         // What the error has left on the disk may harm only the writes of the next process.
         if writing > 2 && plan.makes_call(REOPEN) && rng.random_ratio(1, 3) {
-            later.insert(later.len() / 2, Step::reopen());
+            later.insert(later.len() / 2, TestCaseStep::reopen());
         }
     }
     // The earlier reads have been checked, and seldom change the disk.

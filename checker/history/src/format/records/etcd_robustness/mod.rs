@@ -20,8 +20,8 @@ use rustc_hash::FxHashSet;
 use serde::{Deserialize, Deserializer};
 
 use self::schema::{
-    Entry, Event, EventKind, Kind, Operation, Range, Response, Step, StepResult, Transaction, WatchRequest,
-    WatchResponse,
+    Entry, EtcdOperation, Event, EventKind, Kind, Operation, Range, Response, StepResult, Transaction,
+    WatchRequest, WatchResponse,
 };
 use self::watch_record::WatchRecord;
 use crate::format::ReadError;
@@ -219,7 +219,7 @@ impl Report {
             object([("key", condition.key.as_str().into()), compared])
         });
         let mut steps =
-            |steps: &[Step]| Value::List(steps.iter().map(|it| object([self.step(it)])).collect());
+            |steps: &[EtcdOperation]| Value::List(steps.iter().map(|it| object([self.step(it)])).collect());
         let input = object([
             ("if", Value::List(conditions.collect())),
             ("then", steps(then)),
@@ -233,7 +233,7 @@ impl Report {
         )
     }
 
-    fn step(&mut self, step: &Step) -> (&'static str, Value) {
+    fn step(&mut self, step: &EtcdOperation) -> (&'static str, Value) {
         match step.kind {
             Kind::Range => ("range", range_input(&step.range)),
             Kind::Unknown => unreachable!("such a transaction is left out"),

@@ -56,8 +56,8 @@ pub(super) struct Compact {
 #[serde(rename_all = "PascalCase")]
 pub(super) struct Transaction {
     pub(super) conditions: Option<Vec<Condition>>,
-    pub(super) operations_on_success: Option<Vec<Step>>,
-    pub(super) operations_on_failure: Option<Vec<Step>>,
+    pub(super) operations_on_success: Option<Vec<EtcdOperation>>,
+    pub(super) operations_on_failure: Option<Vec<EtcdOperation>>,
 }
 
 impl Transaction {
@@ -108,7 +108,7 @@ pub(super) enum EventKind {
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-pub(super) struct Step {
+pub(super) struct EtcdOperation {
     #[serde(rename = "Type")]
     pub(super) kind: Kind,
     #[serde(default)]
