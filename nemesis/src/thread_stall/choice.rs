@@ -1,11 +1,14 @@
 //! Decides which system calls are stalled, and how long any stall lasts.
 //!
+//! Short stalls reorder the threads of a node, and any call may get one. Long stalls let the rest of the cluster move on.
+//!
 //! A race that survives ordinary testing is in code that seldom runs, so rare calls get most long stalls.
 //! The more calls of a kind there were in the last seconds, the lower is the chance for the next one. A write
 //! to the log has the best chance, because programs log where their state changes.
 //!
-//! A cluster has one long stall at a time: it shows something only if the other nodes move on meanwhile. For each, the seed picks a
-//! few kinds of calls. Among all kinds, the first step of an election would always win, and the later ones never get their turn.
+//! A cluster has one long stall at a time, since a stall shows something only if the other nodes move on meanwhile. Time is cut
+//! into rounds, and in each the seed picks a few kinds of calls that may get a long stall. If all kinds could, the first step of
+//! an election would always get it, and the later steps never.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -20,39 +23,39 @@ use crate::breakpoints::{Frequency, Wanted};
 use crate::event::{Event, Kind, has_words};
 
 const SHORTEST: Duration = Duration::from_micros(10);
-/// The chance of a short stall, for any call. These reorder threads, and long ones let the cluster move on.
+/// The chance of a short stall, for any call.
 const SHORT_CHANCE: f64 = 0.005;
 /// Short stalls last up to this share of the longest.
 const SHORT_SHARE: f64 = 0.01;
-/// One in so many kinds gets long stalls.
-const CALLS_ONE_IN: u64 = 40;
+/// The length of a round, in units of the longest stall.
+const ROUND_LENGTH: f64 = 1.5;
+/// A round picks one in this many kinds of log lines, and one in [`CALLS_ONE_IN`] other kinds of calls.
 const LOG_LINES_ONE_IN: u64 = 6;
-/// The chance of a long stall for the first call of such a kind.
+const CALLS_ONE_IN: u64 = 40;
+/// The chance of a long stall for the first call of a picked kind.
 const LONG_CHANCE: f64 = 0.5;
-/// After this time, a call counts half.
+/// After this time, an earlier call counts half.
 const HALF_LIFE: Duration = Duration::from_secs(1);
-/// The chances are this many times as high for a while after the cluster has changed.
+/// After the cluster has changed, the chances are this many times as high for [`RAISED_RATE_LASTS`].
 const RAISED_RATE_FACTOR: f64 = 2.0;
-const RAISED_RATE: Duration = Duration::from_secs(1);
-/// Other kinds are picked this often, in units of the longest stall.
-const PICKS_LAST: f64 = 1.5;
-/// After a long stall, the next waits for this share of its length. What it has caused must get a chance to show.
+const RAISED_RATE_LASTS: Duration = Duration::from_secs(1);
+/// After a long stall, the next one waits for this share of its length, so that its effects get a chance to show.
 const REST_SHARE: f64 = 0.5;
-/// A brief stall at a breakpoint: long enough for a few requests to pass, and too short for a timeout.
+/// The length of a brief stall at a breakpoint: long enough for a few requests to pass, and too short for a timeout.
 pub(super) const BRIEF: Range<Duration> = Duration::from_millis(4)..Duration::from_millis(40);
-/// The chance of a long stall at a rare breakpoint.
-const RARE_SITE_CHANCE: f64 = 0.1;
-/// A program with more kinds of calls has random words in its log.
+/// The chance of a long stall at a breakpoint that threads seldom reach.
+const RARE_BREAKPOINT_CHANCE: f64 = 0.1;
+/// How many kinds of calls are remembered at most. A program that has more has random words in its log.
 const KINDS_MAX: usize = 10_000;
 
-/// Calls that are probably made at the same place of a program.
+/// A class of system calls that are probably made at the same place of a program.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct CallKind {
     number: u64,
-    /// The low bits of the stack pointer. Stacks are aligned, so they tell how deep the call is, and thereby its callers.
+    /// The low bits of the stack pointer. Stacks are aligned, so these bits tell how deep the call is, and thereby its callers.
     depth: u64,
-    /// For a write to the log: its words, without those that have digits.
-    pub(super) log_line: Option<String>,
+    /// The words of the line, if the call writes to the log. Words with digits are left out.
+    log_line: Option<String>,
 }
 
 impl CallKind {
@@ -73,47 +76,63 @@ impl CallKind {
     }
 }
 
-/// What a fault asks of a node.
+/// The stalls that a fault asks of one node.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct StallOptions {
     pub(crate) seed: u64,
     /// The node's index.
     pub(crate) node: usize,
+    /// The greatest length of a stall.
     pub(crate) longest: Duration,
-    /// Whether other calls get only short stalls. The rest of the cluster then works well enough to move on meanwhile.
+    /// Whether only writes to the log get long stalls. The rest of the cluster then works well enough to move on meanwhile.
     pub(crate) only_log_lines: bool,
-    /// With one, there is a single stall, which is the longest. Its count goes down.
+    /// The event that the fault waits for, if any. There is then a single stall, at that event, and it lasts for `longest`.
     pub(crate) event: Option<Event>,
-    /// The setting of this name.
+    /// The fault's setting `functions`, which names the functions in which threads are held.
     pub(crate) functions: Option<String>,
-    /// How many threads may be held in those at a time, on average.
+    /// How many threads may be held in those functions at a time, on average.
     pub(crate) threads: usize,
 }
 
 impl StallOptions {
-    /// Its breakpoints, if it has any.
-    pub(crate) fn wanted(&self) -> Option<Wanted> {
-        match (&self.event, self.functions.as_deref()) {
-            (Some(event), _) => (event.kind == Kind::Function).then(|| Wanted::Entry(event.words.join(" "))),
-            (None, Some(ALL_FUNCTIONS)) => Some(Wanted::All { seed: self.seed }),
-            (None, names) => Some(Wanted::Within(
-                names?.split(',').map(|it| it.trim().to_owned()).collect(),
-            )),
+    /// The breakpoints that the fault needs, or `None` if it stalls only system calls.
+    pub(super) fn wanted_breakpoints(&self) -> Option<Wanted> {
+        if let Some(event) = &self.event {
+            return (event.kind == Kind::Function).then(|| Wanted::Entry(event.words.join(" ")));
         }
+        Some(match self.functions.as_deref()? {
+            ALL_FUNCTIONS => Wanted::All { seed: self.seed },
+            names => Wanted::Within(names.split(',').map(|name| name.trim().to_owned()).collect()),
+        })
     }
 }
 
-/// All times count from the start of the fault.
+/// The stall that was chosen for a system call.
+pub(super) struct CallStall {
+    pub(super) length: Duration,
+    /// Whether the thread is held after the call has had its effect.
+    pub(super) is_after: bool,
+}
+
+/// How often calls of one kind were made lately.
+#[derive(Debug)]
+struct RecentCalls {
+    /// The number of calls at the time of the last one, each weighted by its age.
+    count: f64,
+    last: Duration,
+}
+
+/// Chooses the stalls of one fault on one node. All times count from the start of the fault.
 #[derive(Debug)]
 pub(super) struct Chooser {
     rng: Random,
     options: StallOptions,
-    /// For each kind, how many calls there were lately, and when the last one was.
-    recent: HashMap<CallKind, (f64, Duration)>,
+    recent: HashMap<CallKind, RecentCalls>,
+    /// Stalls are more frequent until this time.
     raised_until: Duration,
-    /// No long stall begins before this.
+    /// No long stall begins before this time.
     suspended_until: Duration,
-    has_chosen: bool,
+    has_seen_a_call: bool,
 }
 
 impl Chooser {
@@ -124,116 +143,139 @@ impl Chooser {
             recent: HashMap::new(),
             raised_until: Duration::ZERO,
             suspended_until: Duration::ZERO,
-            has_chosen: false,
+            has_seen_a_call: false,
         }
     }
 
-    /// The cluster has just changed.
+    /// Makes stalls more frequent for a while, because the cluster has just changed.
     pub(super) fn raise_rate(&mut self, now: Duration) {
-        self.raised_until = now + RAISED_RATE;
+        self.raised_until = now + RAISED_RATE_LASTS;
     }
 
-    /// Begins no long stall for at least so long, as another node has one. Returns for how long it now begins none.
+    /// Lets no long stall begin for at least `length`, because another node has one. Returns how long the suspension lasts from now.
     pub(super) fn suspend_long_stalls(&mut self, now: Duration, length: Duration) -> Duration {
         self.suspended_until = self.suspended_until.max(now + length);
         self.suspended_until - now
     }
 
-    /// `None` unless it waits for an event. Otherwise how long to stall the call of this name, if at all.
+    /// Whether the fault stalls a thread only at its event.
+    pub(super) fn has_event(&self) -> bool {
+        self.options.event.is_some()
+    }
+
+    /// Counts a call that matches the fault's event, and stalls it if it is the occurrence that the event asks for.
     pub(super) fn at_event(
         &mut self,
-        name: impl Fn() -> String,
+        call_name: impl Fn() -> String,
         logged: Option<&[u8]>,
-    ) -> Option<Option<Duration>> {
-        let event = self.options.event.as_mut()?;
-        let is_like = event.count > 0
-            && match event.kind {
-                Kind::Log => logged.is_some_and(|it| has_words(it, &event.words)),
-                Kind::Call => event.words == [name()],
-                _ => false,
-            };
-        event.count -= usize::from(is_like);
-        Some((is_like && event.count == 0).then_some(self.options.longest))
-    }
-
-    /// How long to stall a thread at a breakpoint.
-    pub(super) fn at_site(&mut self, frequency: Frequency, now: Duration) -> Duration {
-        let longest = self.options.longest;
-        if self.options.event.is_some() {
-            longest
-        } else if frequency == Frequency::Rare
-            && now >= self.suspended_until
-            && self.rng.random_bool(RARE_SITE_CHANCE)
-        {
-            self.long(BRIEF.end.min(longest), now)
-        } else {
-            self.draw(BRIEF).min(longest)
-        }
-    }
-
-    /// Begins a long stall, which is at least `short`.
-    fn long(&mut self, short: Duration, now: Duration) -> Duration {
-        let longest = self.options.longest;
-        // Most outlast a timeout if any can.
-        let least = if self.rng.random_ratio(2, 3) {
-            longest * 2 / 3
-        } else {
-            short
+    ) -> Option<CallStall> {
+        // The event's count is the number of matching calls that are still to come.
+        let event = self.options.event.as_mut().filter(|event| event.count > 0)?;
+        let is_match = match event.kind {
+            Kind::Log => logged.is_some_and(|line| has_words(line, &event.words)),
+            Kind::Call => event.words == [call_name()],
+            _ => false,
         };
-        let length = self.draw(least..longest);
-        self.suspended_until = now + length.mul_f64(1.0 + REST_SHARE);
-        length
+        if is_match {
+            event.count -= 1;
+        }
+        (event.count == 0).then_some(CallStall {
+            length: self.options.longest,
+            is_after: false,
+        })
     }
 
-    /// How long to stall this call, and whether after its effect.
-    pub(super) fn choose(&mut self, kind: &CallKind, now: Duration) -> Option<(Duration, bool)> {
-        // The probe needs one, even if the node is idle.
-        if !std::mem::replace(&mut self.has_chosen, true) {
-            return Some((SHORTEST, false));
+    /// Chooses the stall, if any, of a call of this kind.
+    pub(super) fn at_call(&mut self, kind: &CallKind, now: Duration) -> Option<CallStall> {
+        // The first call is always stalled, so that even an idle node gives evidence of the fault.
+        if !self.has_seen_a_call {
+            self.has_seen_a_call = true;
+            return Some(CallStall {
+                length: SHORTEST,
+                is_after: false,
+            });
         }
         let factor = if now < self.raised_until {
             RAISED_RATE_FACTOR
         } else {
             1.0
         };
-        let longest = self.options.longest;
-        let short = longest.mul_f64(SHORT_SHARE).max(SHORTEST);
-        let chance = factor * LONG_CHANCE / self.count(kind, now);
-        let length =
-            if now >= self.suspended_until && self.rng.random_bool(chance) && self.is_picked(kind, now) {
-                self.long(short, now)
-            } else if self.rng.random_bool(factor * SHORT_CHANCE) {
-                self.draw(SHORTEST..short)
-            } else {
-                return None;
-            };
-        Some((length, self.rng.random()))
+        let longest_short = self.options.longest.mul_f64(SHORT_SHARE).max(SHORTEST);
+        let long_chance = factor * LONG_CHANCE / self.count_call(kind, now);
+        let is_long =
+            now >= self.suspended_until && self.rng.random_bool(long_chance) && self.is_picked(kind, now);
+        let length = if is_long {
+            self.begin_long_stall(longest_short, now)
+        } else if self.rng.random_bool(factor * SHORT_CHANCE) {
+            self.draw_length(SHORTEST..longest_short)
+        } else {
+            return None;
+        };
+        Some(CallStall {
+            length,
+            is_after: self.rng.random(),
+        })
     }
 
-    /// How many such calls there were lately, with this one.
-    fn count(&mut self, kind: &CallKind, now: Duration) -> f64 {
+    /// Chooses how long to stall a thread that has met a breakpoint.
+    pub(super) fn at_breakpoint(&mut self, frequency: Frequency, now: Duration) -> Duration {
+        let longest = self.options.longest;
+        if self.has_event() {
+            return longest;
+        }
+        let is_long = frequency == Frequency::Rare
+            && now >= self.suspended_until
+            && self.rng.random_bool(RARE_BREAKPOINT_CHANCE);
+        if is_long {
+            self.begin_long_stall(BRIEF.end.min(longest), now)
+        } else {
+            self.draw_length(BRIEF).min(longest)
+        }
+    }
+
+    /// Draws the length of a long stall, and suspends further ones until after it.
+    fn begin_long_stall(&mut self, shortest: Duration, now: Duration) -> Duration {
+        let longest = self.options.longest;
+        // Two in three stalls are nearly the longest, so that most outlast a timeout if any can.
+        let least = if self.rng.random_ratio(2, 3) {
+            longest * 2 / 3
+        } else {
+            shortest
+        };
+        let length = self.draw_length(least..longest);
+        self.suspended_until = now + length.mul_f64(1.0 + REST_SHARE);
+        length
+    }
+
+    /// Counts a call, and returns how many of its kind there were lately, including this one.
+    fn count_call(&mut self, kind: &CallKind, now: Duration) -> f64 {
         if self.recent.len() >= KINDS_MAX {
             self.recent.clear();
         }
-        let (count, last) = self.recent.entry(kind.clone()).or_insert((0.0, now));
-        *count = 1.0 + *count * 0.5_f64.powf(now.saturating_sub(*last).div_duration_f64(HALF_LIFE));
-        *last = now;
-        *count
+        let none_yet = RecentCalls {
+            count: 0.0,
+            last: now,
+        };
+        let recent = self.recent.entry(kind.clone()).or_insert(none_yet);
+        let half_lives = now.saturating_sub(recent.last).div_duration_f64(HALF_LIFE);
+        recent.count = 1.0 + recent.count * 0.5_f64.powf(half_lives);
+        recent.last = now;
+        recent.count
     }
 
-    /// Whether this kind may get a long stall now. All nodes agree on that.
+    /// Whether this kind of call may get a long stall in the current round. All nodes agree, since they share the seed.
     fn is_picked(&self, kind: &CallKind, now: Duration) -> bool {
         let (name, one_in) = match &kind.log_line {
             Some(line) => (line.clone(), LOG_LINES_ONE_IN),
             None if self.options.only_log_lines => return false,
             None => (format!("{} {}", kind.number, kind.depth), CALLS_ONE_IN),
         };
-        let turn = (now.div_duration_f64(self.options.longest) / PICKS_LAST) as u64;
-        partita_generator::random(self.options.seed, &format!("{turn} {name}")).random_range(0..one_in) == 0
+        let round = (now.div_duration_f64(self.options.longest) / ROUND_LENGTH) as u64;
+        partita_generator::random(self.options.seed, &format!("{round} {name}")).random_range(0..one_in) == 0
     }
 
-    /// Each order of magnitude is as likely as any other.
-    fn draw(&mut self, range: Range<Duration>) -> Duration {
+    /// Draws a length from the range, such that each order of magnitude is as likely as any other.
+    fn draw_length(&mut self, range: Range<Duration>) -> Duration {
         let ratio = range.end.div_duration_f64(range.start);
         range.start.mul_f64(ratio.powf(self.rng.random()))
     }
@@ -258,15 +300,15 @@ mod tests {
     fn long_stalls(
         node: usize,
         calls: impl Iterator<Item = (u64, CallKind)>,
-        is_stirred: bool,
+        is_rate_raised: bool,
     ) -> Vec<(CallKind, Duration)> {
         let mut chooser = chooser(node);
         let stalls = calls.filter_map(|(ms, kind)| {
             let now = Duration::from_millis(ms);
-            if is_stirred {
+            if is_rate_raised {
                 chooser.raise_rate(now);
             }
-            chooser.choose(&kind, now).map(|(length, _)| (kind, length))
+            chooser.at_call(&kind, now).map(|stall| (kind, stall.length))
         });
         let stalls = stalls.inspect(|(_, length)| assert!((SHORTEST..=LONGEST).contains(length)));
         stalls
@@ -287,7 +329,8 @@ mod tests {
 
     #[test]
     fn log_lines_come_before_other_calls_and_changes_of_the_cluster_add_stalls() {
-        let count = |are_logged, is_stirred| long_stalls(0, calls(60_000, are_logged), is_stirred).len();
+        let count =
+            |are_logged, is_rate_raised| long_stalls(0, calls(60_000, are_logged), is_rate_raised).len();
         assert!(count(true, false) > 2 * count(false, false));
         assert!(2 * count(false, true) > 3 * count(false, false));
     }
@@ -334,8 +377,8 @@ mod tests {
             suspension - LONGEST
         );
         let first = (0..200_000).find(|&ms| {
-            let stall = chooser.choose(&CallKind::new(ms, 0, None), Duration::from_millis(ms));
-            stall.is_some_and(|(length, _)| length > LONGEST.mul_f64(SHORT_SHARE))
+            let stall = chooser.at_call(&CallKind::new(ms, 0, None), Duration::from_millis(ms));
+            stall.is_some_and(|stall| stall.length > LONGEST.mul_f64(SHORT_SHARE))
         });
         assert!((100_000..101_000).contains(&first.unwrap()));
     }

@@ -165,7 +165,7 @@ impl<'a> FunctionTracer<'a> {
             let _ = thread.interrupt();
         }
         match (stop == Stop::Signal(SIGTRAP))
-            .then(|| self.stalls.at_breakpoint(process, thread))
+            .then(|| self.stalls.stall_at_breakpoint(process, thread))
             .flatten()
         {
             None => _ = thread.resume_unnoticed(stop, Resume::Freely),

@@ -1,272 +1,96 @@
 //! Stalls single threads of a node at their system calls or in their functions, while its other threads run.
 //!
-//! - [`choice`]: which calls, and for how long.
-//! - [`tracer`]: holds them, by ptrace.
-//! - [`function_tracer`]: the same at breakpoints.
-//! - [`calls`]: their names, and what they log.
+//! [`Stalls`] is the state of one fault on one node. Whatever traces the node asks it how long to hold a thread that has stopped.
 //!
-//! The kernel ties a traced thread to the thread that traces it. So nothing stays stalled when that ends, however it ends.
+//! - [`choice`] decides which calls are stalled, and for how long.
+//! - [`record`] keeps the stalls that have happened.
+//! - [`real_time`] runs one of two tracers: [`tracer`] holds threads at system calls, and [`function_tracer`] at breakpoints.
+//! - [`turn`] settles who may trace a node.
+//! - [`virtual_time`] answers the supervisor, which traces the nodes anyway.
+//! - [`calls`] finds the name of a system call, and the text that it logs.
+//!
+//! The kernel ties a traced thread to the thread that traces it. So no stall outlasts its tracer, however the tracer ends.
 
 mod calls;
 mod choice;
 mod function_tracer;
+mod real_time;
+mod record;
 mod tracer;
+mod turn;
+mod virtual_time;
 
-use std::collections::BTreeSet;
-use std::process::{Command, Stdio};
-use std::sync::atomic::{AtomicBool, AtomicI32, AtomicUsize, Ordering::SeqCst};
-use std::sync::{Arc, OnceLock, mpsc};
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering::SeqCst};
 use std::time::{Duration, Instant};
 
-use parking_lot::{Mutex, MutexGuard};
-use partita_kernel::ptrace::{self, Entry, Tracee};
+use parking_lot::Mutex;
+use partita_kernel::ptrace::{Entry, Tracee};
 use partita_virtual_time::Clock;
-use serde::{Deserialize, Serialize};
 
 pub(crate) use self::choice::StallOptions;
-use self::choice::{BRIEF, CallKind, Chooser};
-use self::function_tracer::FunctionTracer;
-use self::tracer::Tracer;
+use self::choice::{BRIEF, CallKind, CallStall, Chooser};
+pub(crate) use self::real_time::impossible;
+use self::record::Stall;
+pub(crate) use self::record::StallRecord;
+pub(crate) use self::turn::{TracerTurn, Untraced};
 use crate::breakpoints::{Breakpoints, Trap, Unfit, Wanted};
-use crate::procfs;
 
 /// How often a tracer is woken, to see whether a stall or the fault is over.
 const TICK: Duration = Duration::from_millis(2);
-/// How often to look for new processes. New threads are traced from their start.
-const LIST_EVERY: Duration = Duration::from_millis(250);
-/// Shorter stalls at calls are only counted.
-const LONG: Duration = Duration::from_millis(30);
-const LONG_MAX: usize = 200;
-/// In functions even brief ones matter. These are some minutes of them.
-const IN_FUNCTIONS_MAX: usize = 20_000;
 
-/// One thread stands still.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Stall {
-    /// Since the start of the fault.
-    pub(crate) at: Duration,
-    pub(crate) length: Duration,
-    /// The name of its system call, and whether that has had its effect.
-    pub(crate) call: String,
-    is_after: bool,
-    /// How the text begins, if that writes to the log.
-    pub(crate) line: Option<String>,
-    /// In place of a call: the function in which it has met a breakpoint.
-    pub(crate) function: Option<String>,
-    is_pinned: bool,
-}
-
-impl Stall {
-    fn place(&self) -> String {
-        format!("{} {}", if self.is_after { "after" } else { "before" }, self.call)
-    }
-}
-
-/// What was done to a node so far.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct StallRecord {
-    pub(crate) count: u64,
-    /// The first stall that the kernel confirmed, or the breakpoints that it has taken.
-    pub(crate) first: Option<String>,
-    pub(crate) long: Vec<Stall>,
-    /// The threads that the kernel shows as traced by us once the stalls are over.
-    pub(crate) still_traced: u64,
-    /// The last error of ptrace.
-    pub(crate) refusal: Option<String>,
-    /// Why none of the node's programs can have the wanted breakpoints.
-    pub(crate) unfit: Option<Unfit>,
-}
-
-impl StallRecord {
-    fn add(&mut self, stall: Stall) {
-        self.count += 1;
-        let most = match stall.function {
-            Some(_) => IN_FUNCTIONS_MAX,
-            None if stall.length >= LONG || stall.is_pinned => LONG_MAX,
-            None => 0,
-        };
-        if self.long.len() < most {
-            self.long.push(stall);
-        }
-    }
-
-    /// The stalls that still last are cut short.
-    fn end_all(&mut self, now: Duration) {
-        self.long
-            .iter_mut()
-            .for_each(|it| it.length = it.length.min(now.saturating_sub(it.at)));
-    }
-}
-
-/// Makes stalls give way. A thread can have only one tracer, and those who change clocks need to be that.
-#[derive(Debug, Default)]
-pub(crate) struct TracerTurn {
-    others: AtomicUsize,
-    /// How many faults wait for a function. Other stalls give way to those.
-    awaited: AtomicUsize,
-    tracing: Mutex<()>,
-    /// A thread that is held at the function of an event stays so without the turn. It must not go on while this is locked.
-    pub(crate) changing_clocks: Mutex<()>,
-}
-
-/// No thread of the node that can run is traced for stalls until this is dropped.
+/// The clock on which stalls are timed, and the time at which the fault began on it.
 #[derive(Debug)]
-pub(crate) struct Untraced(Arc<TracerTurn>);
-
-impl TracerTurn {
-    pub(crate) fn untraced(self: &Arc<Self>) -> Untraced {
-        self.others.fetch_add(1, SeqCst);
-        drop(self.tracing.lock());
-        Untraced(Arc::clone(self))
-    }
-}
-
-impl Drop for Untraced {
-    fn drop(&mut self) {
-        self.0.others.fetch_sub(1, SeqCst);
-    }
+enum FaultClock {
+    Real { began: Instant },
+    Virtual { clock: Clock, began: Duration },
 }
 
 /// The stalls of one fault on one node.
 #[derive(Debug)]
 pub(crate) struct Stalls {
-    began: Instant,
-    /// In virtual time: the clock, and when the fault began on it.
-    clock: Option<(Clock, Duration)>,
+    clock: FaultClock,
     chooser: Mutex<Chooser>,
+    /// `None` if the fault stalls only system calls.
     breakpoints: Option<Mutex<Breakpoints>>,
-    threads: usize,
-    /// If its event is a function: whether a thread has reached that.
-    has_reached: Option<AtomicBool>,
-    /// Whether only that thread is still traced.
+    /// How many threads may be held at breakpoints at a time, on average.
+    held_threads_max: usize,
+    /// Whether the fault's event is that a thread enters a certain function.
+    has_function_event: bool,
+    /// Whether a thread has entered the function of that event.
+    function_reached: AtomicBool,
+    /// Whether the thread that is held at that function is the only one still traced. The [`TracerTurn`] is then given up.
     needs_no_turn: AtomicBool,
     record: Mutex<StallRecord>,
-    /// The id of the last thread that traced for it.
-    tracer: AtomicI32,
+    /// The id of our thread that has traced the node last.
+    tracer_id: AtomicI32,
 }
 
 impl Stalls {
+    /// Begins the stalls of a fault in real time. No thread is held until [`Stalls::run`] is called.
     pub(crate) fn new(options: StallOptions) -> Stalls {
         let rng = partita_generator::random(options.seed, &format!("sites of {}", options.node));
+        let wanted = options.wanted_breakpoints();
         Stalls {
-            began: Instant::now(),
-            clock: None,
-            breakpoints: options.wanted().map(|it| Mutex::new(Breakpoints::new(it, rng))),
-            has_reached: matches!(options.wanted(), Some(Wanted::Entry(_))).then(AtomicBool::default),
+            clock: FaultClock::Real {
+                began: Instant::now(),
+            },
+            has_function_event: matches!(wanted, Some(Wanted::Entry(_))),
+            breakpoints: wanted.map(|wanted| Mutex::new(Breakpoints::new(wanted, rng))),
+            held_threads_max: options.threads,
+            function_reached: AtomicBool::new(false),
             needs_no_turn: AtomicBool::new(false),
-            threads: options.threads,
             chooser: Mutex::new(Chooser::new(options)),
             record: Mutex::default(),
-            tracer: AtomicI32::new(-1),
+            tracer_id: AtomicI32::new(-1),
         }
     }
 
-    /// Those that the supervisor carries out.
-    pub(crate) fn in_virtual_time(options: StallOptions, clock: Clock) -> Stalls {
-        let began = clock.elapsed();
-        Stalls {
-            clock: Some((clock, began)),
-            ..Stalls::new(options)
-        }
-    }
-
+    /// The time since the fault began.
     fn now(&self) -> Duration {
         match &self.clock {
-            Some((clock, began)) => clock.elapsed() - *began,
-            None => self.began.elapsed(),
+            FaultClock::Real { began } => began.elapsed(),
+            FaultClock::Virtual { clock, began } => clock.elapsed() - *began,
         }
-    }
-
-    /// The stall of a thread that is about to make this call, if it gets one.
-    fn stall(&self, call: &Entry, thread: Tracee) -> Option<Stall> {
-        if !self.is_at_calls() {
-            return None;
-        }
-        let (logged, at, mut chooser) = (calls::logged(call, thread), self.now(), self.chooser.lock());
-        let pinned = chooser.at_event(|| calls::name(call), logged.as_deref());
-        let (length, is_after) = match pinned {
-            Some(length) => (length?, false),
-            None => chooser.choose(
-                &CallKind::new(call.number, call.stack_pointer, logged.as_deref()),
-                at,
-            )?,
-        };
-        let line = logged.map(|it| String::from_utf8_lossy(&it).into_owned());
-        Some(Stall {
-            at,
-            length,
-            call: calls::name(call),
-            is_after,
-            line,
-            function: None,
-            is_pinned: pinned.is_some(),
-        })
-    }
-
-    /// Programs that can have no breakpoints are stalled at their calls, unless an event names the place.
-    fn is_at_calls(&self) -> bool {
-        let is_unfit = |it: &Mutex<Breakpoints>| matches!(it.lock().fitness, Some(Err(Unfit::Program(_))));
-        self.has_reached.is_none() && self.breakpoints.as_ref().is_none_or(is_unfit)
-    }
-
-    pub(crate) fn awaits_function(&self) -> bool {
-        self.has_reached.as_ref().is_some_and(|it| !it.load(SeqCst))
-    }
-
-    fn has_reached_function(&self) -> bool {
-        self.has_reached.as_ref().is_some_and(|it| it.load(SeqCst))
-    }
-
-    fn set_breakpoints(&self, is_traced: impl Fn(i32) -> bool) {
-        let Some(mut breakpoints) = self
-            .breakpoints
-            .as_ref()
-            .filter(|_| !self.has_reached_function())
-            .map(Mutex::lock)
-        else {
-            return;
-        };
-        breakpoints.set(self.now(), is_traced);
-        let mut record = self.record.lock();
-        if record.first.is_none() {
-            record.first.clone_from(&breakpoints.first);
-        }
-    }
-
-    /// For the supervisor's stalls, once it no longer asks them.
-    pub(crate) fn remove_breakpoints(&self) {
-        if let Some(mut breakpoints) = self.breakpoints.as_ref().map(Mutex::lock) {
-            breakpoints.remove(None);
-            breakpoints.forget_all();
-        }
-    }
-
-    /// For how long a thread at a SIGTRAP stands still; `None` if the signal is not from a breakpoint of ours.
-    fn at_breakpoint(&self, process: i32, thread: Tracee) -> Option<Duration> {
-        let (mut breakpoints, at) = (self.breakpoints.as_ref()?.lock(), self.now());
-        let Trap::Held(function, frequency) = breakpoints.undo_trap(process, thread, at)? else {
-            return Some(Duration::ZERO);
-        };
-        let (length, mut record) = (self.chooser.lock().at_site(frequency, at), self.record.lock());
-        breakpoints.rest(at, length.min(BRIEF.end), self.threads);
-        if let Some(has_reached) = &self.has_reached {
-            breakpoints.remove(None);
-            has_reached.store(true, SeqCst);
-            record.first = Some(format!(
-                "thread {} was stopped as it entered `{function}`",
-                thread.0
-            ));
-        }
-        record.add(Stall {
-            at,
-            length,
-            call: String::new(),
-            is_after: false,
-            line: None,
-            function: Some(function),
-            is_pinned: self.has_reached.is_some(),
-        });
-        Some(length)
     }
 
     /// Makes stalls more frequent for a while.
@@ -274,274 +98,111 @@ impl Stalls {
         self.chooser.lock().raise_rate(self.now());
     }
 
-    /// Begins no long stall for at least so long. Returns for how long it now begins none.
+    /// Lets no long stall begin for at least `length`. Returns how long the suspension lasts from now, which may be longer.
     pub(crate) fn suspend_long_stalls(&self, length: Duration) -> Duration {
         self.chooser.lock().suspend_long_stalls(self.now(), length)
     }
 
+    /// A copy of the record of the stalls so far.
     pub(crate) fn record(&self) -> StallRecord {
-        // Reading a program takes a while, and its result is not known before.
-        let unfit = self
-            .breakpoints
-            .as_ref()
-            .and_then(|it| it.try_lock_for(TICK)?.fitness.clone()?.err());
+        // The breakpoints stay locked while a program is read, which takes a while. Its fitness is unknown until then anyway.
+        let breakpoints = self.breakpoints.as_ref();
+        let fitness = breakpoints.and_then(|it| it.try_lock_for(TICK)?.fitness.clone());
         StallRecord {
-            unfit,
+            unfit: fitness.and_then(Result::err),
             ..self.record.lock().clone()
         }
     }
 
-    /// The record once the stalls of the node with this first process are over.
-    pub(crate) fn last_record(&self, leader: Option<i32>) -> StallRecord {
-        let tracer = self.tracer.load(SeqCst).to_string();
-        let threads = leader
-            .into_iter()
-            .flat_map(procfs::live_family)
-            .flat_map(procfs::threads);
-        let traced =
-            threads.filter(|&it| procfs::status_field(it, "TracerPid").is_some_and(|id| id.trim() == tracer));
-        StallRecord {
-            still_traced: traced.count() as u64,
-            ..self.record()
+    /// Whether the fault still waits for a thread to enter the function of its event.
+    pub(crate) fn awaits_function(&self) -> bool {
+        self.has_function_event && !self.has_reached_function()
+    }
+
+    fn has_reached_function(&self) -> bool {
+        self.function_reached.load(SeqCst)
+    }
+
+    /// Whether threads are stalled at system calls, and not at breakpoints. A program that can have no breakpoints is stalled
+    /// at its calls instead, unless the fault's event names a function.
+    fn is_at_calls(&self) -> bool {
+        match &self.breakpoints {
+            None => true,
+            Some(_) if self.has_function_event => false,
+            Some(breakpoints) => matches!(breakpoints.lock().fitness, Some(Err(Unfit::Program(_)))),
         }
     }
 
-    /// Stalls the threads of whichever process is the node's first, until told to stop.
-    pub(crate) fn run(&self, leader: impl Fn() -> Option<i32>, turn: &TracerTurn, stop: &AtomicBool) {
-        let awaited = usize::from(self.awaits_function());
-        turn.awaited.fetch_add(awaited, SeqCst);
-        let has_turn = || {
-            self.has_reached_function()
-                || turn.others.load(SeqCst) == 0 && (awaited > 0 || turn.awaited.load(SeqCst) == 0)
+    /// Chooses the stall, if any, of a thread that is about to make this call. The caller holds the thread and records the stall.
+    fn stall_at_call(&self, call: &Entry, thread: Tracee) -> Option<Stall> {
+        if !self.is_at_calls() {
+            return None;
+        }
+        let logged = calls::logged(call, thread);
+        let now = self.now();
+        let mut chooser = self.chooser.lock();
+        let is_pinned = chooser.has_event();
+        let CallStall { length, is_after } = if is_pinned {
+            chooser.at_event(|| calls::name(call), logged.as_deref())?
+        } else {
+            let kind = CallKind::new(call.number, call.stack_pointer, logged.as_deref());
+            chooser.at_call(&kind, now)?
         };
-        let wanted = || leader().filter(|_| has_turn() && !stop.load(SeqCst));
-        while !stop.load(SeqCst) && !self.has_reached_function() {
-            // Another stall may have the turn for longer than this fault lasts.
-            if let Some(tracing) = turn.tracing.try_lock_for(TICK)
-                && let Some(pid) = wanted()
-            {
-                let mut tracing: Option<MutexGuard<'_, ()>> = Some(tracing);
-                self.trace(pid, turn, || {
-                    tracing.take_if(|_| self.needs_no_turn.load(SeqCst));
-                    wanted() == Some(pid)
-                });
-            }
-            std::thread::sleep(TICK);
-        }
-        turn.awaited.fetch_sub(awaited, SeqCst);
+        Some(Stall {
+            at: now,
+            length,
+            call: calls::name(call),
+            is_after,
+            line: logged.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()),
+            function: None,
+            is_pinned,
+        })
     }
 
-    /// Reads the programs of a node. A wrapper may start the one that matters at any time.
-    fn read_programs(&self, leader: i32) {
-        if let Some(breakpoints) = &self.breakpoints {
-            procfs::live_family(leader)
-                .into_iter()
-                .for_each(|it| breakpoints.lock().read_program(it));
-        }
-    }
-
-    /// Runs a tracer on a thread of its own, and returns when nothing is traced any more.
-    fn trace(&self, leader: i32, turn: &TracerTurn, mut goes_on: impl FnMut() -> bool) {
-        // First, since traced threads would have to wait for it.
-        self.read_programs(leader);
-        let is_at_calls = self.is_at_calls();
-        let (is_over, own_id) = (&AtomicBool::new(false), &AtomicI32::new(0));
-        let (send, lists) = mpsc::channel();
-        std::thread::scope(|scope| {
-            let tracer = std::thread::Builder::new().name("stalls".into());
-            let Ok(tracer) = tracer.spawn_scoped(scope, move || {
-                own_id.store(nix::unistd::gettid().as_raw(), SeqCst);
-                self.tracer.store(own_id.load(SeqCst), SeqCst);
-                match self.breakpoints.as_ref().filter(|_| !is_at_calls) {
-                    Some(breakpoints) => {
-                        FunctionTracer::new(self, breakpoints, leader).run(&lists, is_over, turn)
-                    }
-                    None => Tracer::new(self, leader).run(&lists, is_over),
-                }
-            }) else {
-                return;
-            };
-            let mut listed: Option<Instant> = None;
-            while !tracer.is_finished() {
-                if listed.is_none_or(|at| at.elapsed() >= LIST_EVERY) {
-                    listed = Some(Instant::now());
-                    let _ = send.send(list_threads(leader));
-                    if is_at_calls {
-                        self.read_programs(leader);
-                    }
-                }
-                is_over.store(!goes_on() || is_at_calls != self.is_at_calls(), SeqCst);
-                ptrace::wake(own_id.load(SeqCst));
-                std::thread::sleep(TICK);
-            }
-        });
-        // The kernel releases the traced threads only after a join has returned.
-        while procfs::threads(std::process::id().cast_signed()).contains(&own_id.load(SeqCst)) {
-            std::thread::yield_now();
-        }
-    }
-}
-
-impl partita_virtual_time::Stalls for Stalls {
-    fn before_turn(&self, process: i32) {
-        if let Some(breakpoints) = &self.breakpoints {
-            breakpoints.lock().add(process, self.now());
-            self.set_breakpoints(|_| true);
-        }
-    }
-
-    fn has_new_memory(&self, process: i32) {
-        if let Some(mut breakpoints) = self.breakpoints.as_ref().map(Mutex::lock) {
-            breakpoints.forget(process);
-            breakpoints.add(process, self.now());
-        }
-    }
-
-    fn at_trap(&self, process: i32, thread: Tracee) -> Option<Duration> {
-        self.at_breakpoint(process, thread)
-    }
-
-    fn choose(&self, call: &Entry, thread: Tracee) -> Option<Duration> {
-        // The supervisor has no stop after a call.
-        let stall = Stall {
-            is_after: false,
-            ..self.stall(call, thread)?
+    /// Chooses and records the stall of a thread that has stopped at a SIGTRAP, and returns its length, which may be zero.
+    /// Returns `None` if the signal is not from one of our breakpoints.
+    fn stall_at_breakpoint(&self, process: i32, thread: Tracee) -> Option<Duration> {
+        let mut breakpoints = self.breakpoints.as_ref()?.lock();
+        let now = self.now();
+        let Trap::Held(function, frequency) = breakpoints.undo_trap(process, thread, now)? else {
+            return Some(Duration::ZERO);
         };
-        let (length, place) = (stall.length, stall.place());
+        let length = self.chooser.lock().at_breakpoint(frequency, now);
         let mut record = self.record.lock();
-        (record.first).get_or_insert_with(|| format!("thread {} was stopped {place}", thread.0));
-        record.add(stall);
+        breakpoints.rest(now, length.min(BRIEF.end), self.held_threads_max);
+        if self.has_function_event {
+            breakpoints.remove(None);
+            self.function_reached.store(true, SeqCst);
+            record.first = Some(format!(
+                "thread {} was stopped as it entered `{function}`",
+                thread.0
+            ));
+        }
+        record.add(Stall {
+            at: now,
+            length,
+            call: String::new(),
+            is_after: false,
+            line: None,
+            function: Some(function),
+            is_pinned: self.has_function_event,
+        });
         Some(length)
     }
-}
 
-/// The live threads of a node. It also reaps the others: while one thread calls exec, a tracer that attaches waits for that
-/// (ptrace(2), "execve(2) under ptrace").
-fn list_threads(leader: i32) -> BTreeSet<i32> {
-    let family = procfs::live_family(leader);
-    for &pid in &family {
-        let ended = procfs::ended_threads(pid).into_iter();
-        ended
-            .filter(|&thread| thread != pid)
-            .map(Tracee)
-            .for_each(Tracee::reap);
-    }
-    family.into_iter().flat_map(procfs::threads).collect()
-}
-
-/// Why threads can't be stalled on this machine, if they can't. It is tried once, on a sleeping process.
-pub(crate) fn impossible() -> Option<String> {
-    /// A busy machine may take long, and one that refuses says so at once.
-    const TIMEOUT: Duration = Duration::from_secs(30);
-    static WHY: OnceLock<Option<String>> = OnceLock::new();
-    let attempt = || {
-        let mut sleeper = Command::new("sleep");
-        let sleeper = sleeper
-            .arg("60")
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null());
-        let mut sleeper = match sleeper.spawn() {
-            Ok(sleeper) => sleeper,
-            Err(error) => return Some(format!("no process can be started to try it on (sleep: {error})")),
+    /// Sets the breakpoints that are due, in each process for which `is_traced` says that all its threads are traced.
+    fn set_breakpoints(&self, is_traced: impl Fn(i32) -> bool) {
+        let Some(breakpoints) = &self.breakpoints else {
+            return;
         };
-        let stalls = Stalls::new(StallOptions {
-            seed: 0,
-            node: 0,
-            longest: TICK,
-            only_log_lines: true,
-            ..StallOptions::default()
-        });
-        stalls.trace(sleeper.id().cast_signed(), &TracerTurn::default(), || {
-            let record = stalls.record();
-            record.first.is_none() && record.refusal.is_none() && stalls.now() < TIMEOUT
-        });
-        let _ = sleeper.kill();
-        let _ = sleeper.wait();
-        let record = stalls.record();
-        record.first.is_none().then(|| {
-            format!(
-                "system calls can't be traced ({}): it needs Linux 5.3, kernel.yama.ptrace_scope below 2, and in a container \
-                 --cap-add SYS_PTRACE",
-                record.refusal.as_deref().unwrap_or("no thread stopped")
-            )
-        })
-    };
-    WHY.get_or_init(attempt).clone()
-}
-
-#[cfg(target_arch = "x86_64")]
-#[cfg(test)]
-mod tests {
-    use std::io::{BufRead as _, BufReader, Write as _};
-
-    use partita_skip::{skip_optional, skip_without};
-
-    use super::*;
-
-    /// Waits without end, and briefly again and again. When told, it sends itself a signal: first ignored, then with a handler.
-    const WAITER: &str = r#"
-import ctypes, os, signal, sys, threading, time
-libc = ctypes.CDLL(None)
-def wait(milliseconds):
-    poller = libc.epoll_create1(0)
-    while libc.epoll_wait(poller, ctypes.create_string_buffer(64), 1, milliseconds) == 0:
-        pass
-    os.write(1, b"failed\n")
-threads = [threading.Thread(target=wait, args=[time], daemon=True) for time in (-1, 1, 1)]
-def disturb():
-    signal.pthread_kill(threads[0].ident, signal.SIGWINCH)
-    time.sleep(0.005)
-for thread in threads:
-    thread.start()
-os.write(1, b"ready\n")
-sys.stdin.readline()
-for _ in range(20):
-    disturb()
-os.write(1, b"handles\n")
-signal.signal(signal.SIGWINCH, lambda *_: None)
-while True:
-    disturb()
-"#;
-
-    #[test]
-    fn a_wait_fails_only_for_a_signal_with_a_handler() {
-        let python = Command::new("python3").arg("--version").output();
-        if skip_optional("ptrace", impossible().is_none()) || skip_without("python3", python.is_ok()) {
+        if self.has_reached_function() {
             return;
         }
-        let mut command = Command::new("python3");
-        let command = command.args(["-c", WAITER]).stdin(Stdio::piped());
-        let mut waiter = command.stdout(Stdio::piped()).spawn().unwrap();
-        let mut lines = BufReader::new(waiter.stdout.take().unwrap()).lines();
-        assert_eq!(lines.next().unwrap().unwrap(), "ready");
-        let pid = waiter.id().cast_signed();
-        let stalls = |seed| {
-            Stalls::new(StallOptions {
-                seed,
-                node: 0,
-                longest: 10 * TICK,
-                ..Default::default()
-            })
-        };
-        for stalls in (0..30).map(stalls) {
-            stalls.trace(pid, &TracerTurn::default(), || {
-                stalls.record().count == 0 || stalls.now() < 10 * TICK
-            });
+        let mut breakpoints = breakpoints.lock();
+        breakpoints.set(self.now(), is_traced);
+        let mut record = self.record.lock();
+        if record.first.is_none() {
+            record.first.clone_from(&breakpoints.first);
         }
-        let (stalls, is_over) = (stalls(0), AtomicBool::new(false));
-        let said = std::thread::scope(|scope| {
-            scope.spawn(|| stalls.trace(pid, &TracerTurn::default(), || !is_over.load(SeqCst)));
-            while stalls.record().count == 0 {
-                std::thread::sleep(TICK);
-            }
-            writeln!(waiter.stdin.as_ref().unwrap()).unwrap();
-            let said = Vec::from_iter(lines.by_ref().take(2).flatten());
-            is_over.store(true, SeqCst);
-            said
-        });
-        waiter.kill().unwrap();
-        waiter.wait().unwrap();
-        assert_eq!(said, ["handles", "failed"]);
     }
 }

@@ -132,7 +132,7 @@ impl<'a> Tracer<'a> {
                     release(thread, Stop::SystemCall);
                     return;
                 }
-                let mut stall = self.stalls.stall(&entry, thread);
+                let mut stall = self.stalls.stall_at_call(&entry, thread);
                 self.after_call
                     .extend(stall.take_if(|it| it.is_after).map(|it| (thread, it)));
                 stall
