@@ -72,8 +72,13 @@ impl<'h> LastWrites<'h> {
             .copied()
     }
 
-    /// If a value can't be there in the end: the last of its `writers`, if it has any, and a write that replaced it.
-    pub(super) fn overwrote(&self, writers: &[Op<'h>], is_initial: bool) -> Option<(Option<Op<'h>>, Op<'h>)> {
+    /// Finds the proof that a value can't be there in the end: the last of its `writers`, if it has any, and a write that replaced
+    /// it. There is a proof only if every writer was overwritten. `is_initial` says whether the value may have been there at first.
+    pub(super) fn find_overwrite(
+        &self,
+        writers: &[Op<'h>],
+        is_initial: bool,
+    ) -> Option<(Option<Op<'h>>, Op<'h>)> {
         let mut found = self.latest.filter(|_| is_initial).map(|latest| (None, latest));
         for writer in writers {
             found = Some((Some(*writer), self.after(writer)?));
@@ -151,7 +156,7 @@ fn judge<'h>(object: &Object<'h, '_>, evidence: &mut ConvergenceEvidence<'h>) ->
             ops.map(|(id, _)| object.op(*id)).collect()
         };
         let writers = of(&writes);
-        let by_time = last.overwrote(&writers, is_initial(value));
+        let by_time = last.find_overwrite(&writers, is_initial(value));
         by_time
             .map(|(writer, by)| (writer, by, None))
             .or_else(|| match writers[..] {
