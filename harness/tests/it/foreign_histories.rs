@@ -100,49 +100,76 @@ fn no_such_key_is_an_answer() {
     );
 }
 
-#[test]
-fn versions_are_checked() {
-    let (winners, refused) = (
-        "versioned-put-two-winners.json",
-        "versioned-put-refused-but-seen.json",
-    );
-    expect(&sample(winners), "", 1, "versioned-register");
-    expect(
-        &sample(winners),
-        "--columns ignore=Version",
-        0,
-        "ignored `Input.Version`",
-    );
-    expect(&sample(refused), "", 1, "versioned-register");
-    expect_changed(
-        refused,
-        &[(r#""b", "Version": 1"#, r#""a", "Version": 1"#)],
-        "",
-        0,
-        "",
-    );
-    expect_changed(
-        refused,
-        &[
-            ("ErrVersion", "ErrMaybe"),
-            (r#""b", "Version": 1"#, r#""a", "Version": 1"#),
-        ],
-        "",
-        0,
-        "",
-    );
-    let etcd = "key-version-value.edn";
-    expect(&sample(etcd), "", 0, "[version value]");
-    expect_changed(etcd, &[("[2 4]", "[1 4]")], "", 1, "");
-    expect_changed(etcd, &[("[3 4]", "[5 4]")], "", 1, "");
-    expect_changed(etcd, &[("[2 ", "[90 ")], "", 254, "--model cas-register");
-    expect_changed(
-        etcd,
-        &[("[2 ", "[90 ")],
-        "--model cas-register",
-        0,
-        "versions are not checked",
-    );
+mod versions_are_checked {
+    use super::{expect, expect_changed, sample};
+
+    /// Two puts expect version 0, and both succeed.
+    const TWO_WINNERS: &str = "versioned-put-two-winners.json";
+    /// The put of "a" succeeds, and the put of "b" is refused for its version. A read then returns "b".
+    const REFUSED_BUT_SEEN: &str = "versioned-put-refused-but-seen.json";
+    const READ_RETURNS_THE_WINNER: (&str, &str) = (r#""b", "Version": 1"#, r#""a", "Version": 1"#);
+    /// A correct history with values `[version value]`. A write makes `[1 3]`, a compare-and-set makes `[2 4]`, and each is read.
+    const PAIRS: &str = "key-version-value.edn";
+    const VERSION_JUMPS_TO_90: (&str, &str) = ("[2 ", "[90 ");
+
+    #[test]
+    fn two_puts_cannot_both_replace_one_version() {
+        expect(&sample(TWO_WINNERS), "", 1, "versioned-register");
+    }
+
+    #[test]
+    fn both_puts_may_succeed_if_versions_are_ignored() {
+        let options = "--columns ignore=Version";
+        expect(&sample(TWO_WINNERS), options, 0, "ignored `Input.Version`");
+    }
+
+    #[test]
+    fn a_read_of_a_refused_put_is_invalid() {
+        expect(&sample(REFUSED_BUT_SEEN), "", 1, "versioned-register");
+    }
+
+    #[test]
+    fn a_refused_put_that_nobody_reads_is_valid() {
+        expect_changed(REFUSED_BUT_SEEN, &[READ_RETURNS_THE_WINNER], "", 0, "");
+    }
+
+    #[test]
+    fn a_put_of_unknown_outcome_need_not_have_happened() {
+        let changes = [("ErrVersion", "ErrMaybe"), READ_RETURNS_THE_WINNER];
+        expect_changed(REFUSED_BUT_SEEN, &changes, "", 0, "");
+    }
+
+    #[test]
+    fn pairs_of_version_and_value_are_recognised() {
+        expect(&sample(PAIRS), "", 0, "[version value]");
+    }
+
+    #[test]
+    fn a_read_of_the_new_value_with_the_old_version_is_invalid() {
+        expect_changed(PAIRS, &[("[2 4]", "[1 4]")], "", 1, "");
+    }
+
+    #[test]
+    fn a_compare_and_set_from_a_value_that_was_never_there_is_invalid() {
+        expect_changed(PAIRS, &[("[3 4]", "[5 4]")], "", 1, "");
+    }
+
+    #[test]
+    fn versions_that_do_not_count_the_writes_are_refused() {
+        expect_changed(PAIRS, &[VERSION_JUMPS_TO_90], "", 254, "--model cas-register");
+    }
+
+    #[test]
+    fn a_model_without_versions_says_that_it_does_not_check_them() {
+        let options = "--model cas-register";
+        expect_changed(
+            PAIRS,
+            &[VERSION_JUMPS_TO_90],
+            options,
+            0,
+            "versions are not checked",
+        );
+    }
 }
 
 #[test]
