@@ -1,6 +1,8 @@
 //! Finds and parses the timestamp in a line of a log.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use jiff::civil::DateTime;
+use jiff::fmt::strtime;
+use jiff::tz::Offset;
 
 /// How far into a line a timestamp may begin, in bytes.
 const STAMP_WITHIN: usize = 60;
@@ -27,36 +29,36 @@ pub fn stamp(line: &str) -> Option<Stamp> {
     (0..line.len().min(STAMP_WITHIN)).find_map(|from| at(line, from))
 }
 
+/// The timestamp that begins at this byte of a line, if one does.
 pub fn at(line: &str, from: usize) -> Option<Stamp> {
-    let (time, length) = whole_seconds(line.get(from..)?)?;
-    let (bytes, to) = (line.as_bytes(), from + length);
+    let bytes = line.as_bytes();
+    let (whole_us, length) = whole_seconds(bytes.get(from..)?)?;
     if from > 0 && bytes[from - 1].is_ascii_digit() {
         return None;
     }
-    let whole_us = i64::try_from(time.duration_since(UNIX_EPOCH).ok()?.as_micros()).ok()?;
-    let (fraction_us, to) = fraction(bytes, to);
-    let (offset_us, to) = offset(bytes, to);
+    let (fraction_us, to) = fraction(bytes, from + length);
+    let (offset_us, length) = offset(&bytes[to..]).unwrap_or((0, 0));
     Some(Stamp {
         at_us: whole_us + fraction_us - offset_us,
         from,
-        to,
+        to: to + length,
     })
 }
 
-/// The date and the time with which a text begins, and their length.
-fn whole_seconds(text: &str) -> Option<(SystemTime, usize)> {
-    const LENGTH: usize = "0000-00-00T00:00:00".len();
-    let parse = |text: &str, length| Some((humantime::parse_rfc3339_weak(text).ok()?, length));
-    match text.as_bytes() {
-        [b'0'..=b'9', _, _, _, b'/', _, _, b'/', ..] => parse(&text.get(..LENGTH)?.replace('/', "-"), LENGTH),
-        [b'0'..=b'3', _, b' ', _, _, _, b' ', ..] => {
-            let mut months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(' ');
-            let month = 1 + months.position(|it| Some(it) == text.get(3..6))?;
-            let (day, year, time) = (text.get(..2)?, text.get(7..11)?, text.get(11..=LENGTH)?);
-            parse(&format!("{year}-{month:02}-{day}{time}"), LENGTH + 1)
-        }
-        _ => parse(text.get(..LENGTH)?, LENGTH),
-    }
+/// The date and time with which a text begins, in microseconds since 1970, and their length in bytes.
+fn whole_seconds(text: &[u8]) -> Option<(i64, usize)> {
+    let (format, length) = match text {
+        [b'0'..=b'9', _, _, _, b'-', _, _, b'-', _, _, b'T', ..] => ("%FT%T", 19),
+        [b'0'..=b'9', _, _, _, b'-', _, _, b'-', _, _, b' ', ..] => ("%F %T", 19),
+        [b'0'..=b'9', _, _, _, b'/', _, _, b'/', _, _, b'T', ..] => ("%Y/%m/%dT%T", 19),
+        [b'0'..=b'9', _, _, _, b'/', _, _, b'/', _, _, b' ', ..] => ("%Y/%m/%d %T", 19),
+        [b'0'..=b'3', _, b' ', _, _, _, b' ', ..] => ("%d %b %Y %T", 20),
+        _ => return None,
+    };
+    let time = DateTime::strptime(format, text.get(..length)?).ok()?;
+    let us = Offset::UTC.to_timestamp(time).ok()?.as_microsecond();
+    // Go prints a time that was never set as the year 1.
+    (us >= 0).then_some((us, length))
 }
 
 /// The fraction of a second, in microseconds, and where it ends.
@@ -74,28 +76,16 @@ fn fraction(bytes: &[u8], from: usize) -> (i64, usize) {
     (us, to)
 }
 
-/// `Z`, `+0100` or `+01:00`: how far ahead of UTC, in microseconds, and where it ends.
-fn offset(bytes: &[u8], from: usize) -> (i64, usize) {
-    let sign = match bytes.get(from) {
-        Some(b'Z') => return (0, from + 1),
-        Some(b'+') => 1,
-        Some(b'-') => -1,
-        _ => return (0, from),
+/// The offset from UTC with which a text begins, in microseconds, and its length in bytes: `Z`, `+01:00` or `+0100`.
+fn offset(text: &[u8]) -> Option<(i64, usize)> {
+    let (format, length) = match text {
+        [b'Z', ..] => return Some((0, 1)),
+        [b'+' | b'-', _, _, b':', ..] => ("%:z", 6),
+        [b'+' | b'-', ..] => ("%z", 5),
+        _ => return None,
     };
-    let mut digits = [0_i64; 4];
-    let mut to = from + 1;
-    for digit in &mut digits {
-        if bytes.get(to) == Some(&b':') {
-            to += 1;
-        }
-        let Some(byte) = bytes.get(to).filter(|byte| byte.is_ascii_digit()) else {
-            return (0, from);
-        };
-        *digit = i64::from(byte - b'0');
-        to += 1;
-    }
-    let minutes = (digits[0] * 10 + digits[1]) * 60 + digits[2] * 10 + digits[3];
-    (sign * minutes * 60_000_000, to)
+    let offset = strtime::parse(format, text.get(..length)?).ok()?.offset()?;
+    Some((i64::from(offset.seconds()) * 1_000_000, length))
 }
 
 #[cfg(test)]
@@ -124,6 +114,7 @@ mod tests {
                 "14:M 21 Nov 2026 19:08:31.751 * Ready",
                 second * 1_000_000 + 751_000,
             ),
+            ("2026-11-21T17:38:31-01:30: x", second * 1_000_000),
             ("1970-01-01T00:00:00Z", 0),
             ("2024-02-29T00:00:00Z", 1_709_164_800_000_000),
         ];
@@ -132,7 +123,13 @@ mod tests {
         }
         let first = stamp(cases[0].0).unwrap();
         assert_eq!((first.from, first.to), (0, 27));
-        for line in ["", "no stamp", "2026-11-21", "12026-11-21T19:08:31"] {
+        for line in [
+            "",
+            "no stamp",
+            "2026-11-21",
+            "12026-11-21T19:08:31",
+            "0001-01-01T00:00:00Z",
+        ] {
             assert_eq!(stamp(line), None, "{line}");
         }
         assert!(stamp("2026-11-21T19:08:31.99999999999999999999+9").is_some());

@@ -63,6 +63,8 @@ pub fn is_printable(char: char) -> bool {
 /// assert_eq!(partita_history::duration("1.5s"), Ok(std::time::Duration::from_millis(1500)));
 /// ```
 pub fn duration(text: &str) -> Result<Duration, String> {
+    // Stored plans have seconds as floating point prints them, such as `1.1179999999999999s`. `jiff` refuses so many digits,
+    // and `humantime` has a clock, which this crate must not use.
     let is_number = |c: char| c.is_ascii_digit() || c == '.';
     let unit = text.trim_start_matches(is_number);
     let seconds = match unit {

@@ -370,6 +370,28 @@ fn compressed_input_is_refused_where_it_breaks() {
 }
 
 #[test]
+fn zstd_frames_are_skipped_or_refused_as_their_headers_say() {
+    let read = |bytes: &[u8]| format::read(bytes, None, &Options::default());
+    let frame = |window_log| {
+        let mut encoder = zstd::Encoder::new(Vec::new(), 1).unwrap();
+        encoder.include_checksum(true).unwrap();
+        encoder.window_log(window_log).unwrap();
+        std::io::Write::write_all(&mut encoder, LINE.as_bytes()).unwrap();
+        encoder.finish().unwrap()
+    };
+    // The window may take 128 MiB.
+    let mut largest = frame(27);
+    assert!(read(&frame(28)).is_err());
+    let skippable = [0x50, 0x2a, 0x4d, 0x18, 2, 0, 0, 0, 7, 7];
+    assert_eq!(
+        read(&[&skippable[..], &largest].concat()).unwrap(),
+        read(LINE.as_bytes()).unwrap()
+    );
+    *largest.last_mut().unwrap() ^= 1;
+    assert!(read(&largest).unwrap_err().message.contains("checksum"));
+}
+
+#[test]
 fn independent_tuples_are_split_in_every_format() {
     let options = Options {
         independent: true,

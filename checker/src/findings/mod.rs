@@ -141,8 +141,8 @@ impl Findings {
     }
 }
 
-/// A quantile as Jepsen computes it; none of no values.
-pub(crate) fn quantile_of(values: &mut [u64], quantile: f64) -> Option<u64> {
+/// A quantile, from 0 to 1, by the rank that Jepsen takes. It is `None` if there are no values.
+pub fn quantile_of(values: &mut [u64], quantile: f64) -> Option<u64> {
     let place = ((values.len() as f64 * quantile) as usize).min(values.len().checked_sub(1)?);
     Some(*values.select_nth_unstable(place).1)
 }

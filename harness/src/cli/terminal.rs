@@ -7,6 +7,8 @@ use std::sync::atomic::{AtomicI8, Ordering};
 use anstream::{AutoStream, ColorChoice};
 use clap::builder::styling::{AnsiColor, Style};
 use partita_checker::Verdict;
+use textwrap::WordSplitter;
+use textwrap::core::display_width;
 use tracing_subscriber::filter::LevelFilter;
 
 use crate::text::console::STEP_SUMMARY;
@@ -138,7 +140,7 @@ pub(super) fn fitted(text: &str) -> String {
     };
     let line = |line: &str| {
         let indent = line.len() - line.trim_start().len();
-        let fits = length(line) <= width;
+        let fits = display_width(line) <= width;
         let line = if fits {
             line.to_owned()
         } else {
@@ -150,13 +152,6 @@ pub(super) fn fitted(text: &str) -> String {
     text.lines().map(line).collect()
 }
 
-/// How many columns a text takes, whatever its color.
-fn length(text: &str) -> usize {
-    anstream::adapter::strip_str(text)
-        .map(|part| part.chars().count())
-        .sum()
-}
-
 /// Wraps a text that starts at column `margin` to the width, if there is one.
 pub(super) fn hanging(text: &str, margin: usize, width: Option<usize>) -> String {
     let Some(width) = width else {
@@ -164,22 +159,12 @@ pub(super) fn hanging(text: &str, margin: usize, width: Option<usize>) -> String
     };
     // On a very narrow terminal, lines may overflow.
     let room = width.saturating_sub(margin).max(20);
-    let mut out = String::new();
-    let mut column = 0;
-    for word in text.split_whitespace() {
-        let length = length(word);
-        if column > 0 && column + 1 + length > room {
-            out.push('\n');
-            out.push_str(&" ".repeat(margin));
-            column = 0;
-        } else if column > 0 {
-            out.push(' ');
-            column += 1;
-        }
-        out.push_str(word);
-        column += length;
-    }
-    out
+    // Paths and options stay whole, so that they can be copied.
+    let options = textwrap::Options::new(room)
+        .break_words(false)
+        .word_splitter(WordSplitter::NoHyphenation);
+    let words = Vec::from_iter(text.split_whitespace()).join(" ");
+    textwrap::wrap(&words, options).join(&format!("\n{:margin$}", ""))
 }
 
 /// Adds Markdown to the step's summary, where there is one.
@@ -216,5 +201,11 @@ mod tests {
             hanging(&format!("a {long} b"), 2, Some(30)),
             format!("a\n  {long}\n  b")
         );
+        assert_eq!(
+            hanging("one two three --time-limit", 0, Some(22)),
+            "one two three\n--time-limit"
+        );
+        let colored = format!("{BAD}one two{BAD:#} three four five");
+        assert_eq!(hanging(&colored, 0, Some(23)), colored);
     }
 }

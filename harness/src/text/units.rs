@@ -69,6 +69,7 @@ mod tests {
         assert_eq!(duration("30s"), Ok(Duration::from_secs(30)));
         assert_eq!(duration("1.5s"), Ok(Duration::from_millis(1500)));
         assert_eq!(duration("250ms"), Ok(Duration::from_millis(250)));
+        assert_eq!(duration("1.1179999999999999s"), Ok(Duration::from_millis(1118)));
         assert_eq!(duration("2m"), Ok(Duration::from_secs(120)));
         for bad in ["", "30", "s", "-1s", "30 s", "1.2.3s", "3d"] {
             assert!(duration(bad).is_err(), "{bad}");
@@ -79,6 +80,7 @@ mod tests {
     fn sizes() {
         assert_eq!(bytes("4GiB"), Ok(4 << 30));
         assert_eq!(bytes("100MB"), Ok(100_000_000));
+        assert_eq!(bytes("4G"), Ok(4 << 30));
         assert_eq!(bytes("17"), Ok(17));
         assert_eq!(
             [17, 340_000, 1_240_000_000].map(size),

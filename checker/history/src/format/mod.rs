@@ -31,7 +31,6 @@ mod porcupine_kv;
 mod records;
 mod time;
 pub mod unread;
-mod zstd;
 
 use std::io::{BufRead, BufReader, Cursor, Read};
 
@@ -149,7 +148,7 @@ pub fn decompressed<'a>(input: impl BufRead + 'a) -> std::io::Result<Box<dyn Buf
         Box::new(MultiGzDecoder::new(input))
     } else if magic == ZSTD_MAGIC || matches!(magic[..], [0x50..=0x5f, 0x2a, 0x4d, 0x18]) {
         // The second is a skippable frame, which `pzstd` writes first.
-        Box::new(zstd::Decoder::new(input))
+        Box::new(zstd::Decoder::with_buffer(input)?)
     } else {
         return Ok(Box::new(input));
     };

@@ -17,6 +17,7 @@
 
 use std::collections::BTreeSet;
 
+use partita_checker::findings::quantile_of;
 use partita_generator::faults::PlannedFault;
 use partita_nemesis::fault::hits_leader;
 use partita_stored_run::measures::OutageTracker;
@@ -126,9 +127,7 @@ pub(super) struct Measured {
 
 /// The median of these times.
 pub(super) fn median(times: &[u64]) -> Option<u64> {
-    let mut times = times.to_vec();
-    times.sort_unstable();
-    times.get(times.len() / 2).copied()
+    quantile_of(&mut times.to_vec(), 0.5)
 }
 
 /// A fault that has begun.
