@@ -29,7 +29,7 @@ type Error = Box<dyn std::error::Error>;
 enum Client {
     Idle,
     Begun(&'static str, Value),
-    /// It took effect, and this is the answer.
+    /// The client's operation took effect, and this is the answer.
     Done(&'static str, EventType, Value, Option<Value>),
 }
 

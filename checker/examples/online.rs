@@ -25,7 +25,7 @@ const BATCH: usize = 100_000;
 enum Client {
     Idle,
     Begun(&'static str, Value),
-    /// It took effect, and this is the answer.
+    /// The client's operation took effect, and this is the answer.
     Done(&'static str, EventType, Value, Option<Value>),
 }
 

@@ -39,7 +39,7 @@ struct States {
 
 /// No such step.
 const IMPOSSIBLE: u32 = u32::MAX;
-/// Not asked yet.
+/// The mark for a step that was not asked for yet.
 const UNKNOWN: u32 = u32::MAX - 1;
 
 /// How many steps it counts for to make a state: it takes the time and the memory of several, and one with many parts
@@ -93,7 +93,7 @@ impl<'a> BruteForce<'a> {
         }
     }
 
-    /// One for explanations: it makes no more than so many steps for all answers together, and trusts
+    /// Limits the search for use in explanations: it makes at most this many steps for all answers together, and trusts
     /// [`Specification::may_see`].
     pub(crate) fn limited_to(self, steps: usize) -> Self {
         BruteForce {

@@ -82,7 +82,7 @@ impl<K: CheckedKind, E> Collector<K, E> {
         }
     }
 
-    /// The same, with each example put into words.
+    /// A copy of this collector in which each example is put into words.
     pub(crate) fn told(&self, tell: impl Fn(K, &E) -> Anomaly) -> Collector<K, Anomaly> {
         Collector {
             examples_max: self.examples_max,

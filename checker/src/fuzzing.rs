@@ -75,7 +75,7 @@ impl Bytes<'_> {
         }
     }
 
-    /// One of the values that will do; any value if none does, and now and then all the same.
+    /// Picks a known value that will do. It picks any value if none does, and now and then even if one does.
     fn value_that(&mut self, known: &[Value], will_do: impl Fn(&Value) -> bool) -> Value {
         if self.next() >= 250 {
             return self.value(2);

@@ -7,7 +7,7 @@ use partita_history::Operation;
 use crate::input_error::InputError;
 use crate::specification::items_of;
 
-/// So many operations or items are looked at between two polls. So a small history always gets its verdict.
+/// How many operations or items are looked at between two polls. A small history thus always gets its verdict.
 pub(crate) const INTERVAL: usize = 4096;
 
 /// Polls the caller's stop as work is done.

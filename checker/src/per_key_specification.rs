@@ -52,7 +52,7 @@ impl KeySpecifications {
         Ok(this)
     }
 
-    /// These, in the order of the keys. `spare` serves a history without any.
+    /// Gives each key one of these specifications, in the order of the keys. `spare` serves a history without keys.
     pub(crate) fn one_each(
         all: Vec<Box<dyn Specification>>,
         spare: Box<dyn Specification>,
@@ -63,12 +63,12 @@ impl KeySpecifications {
         }
     }
 
-    /// The one of the key at that place that is tried first.
+    /// The specification that is tried first for the key at that place.
     pub(crate) fn first(&self, place: usize) -> &dyn Specification {
         self.of(place).next().unwrap_or(&*self.shared)
     }
 
-    /// The one with this number, in the order in which they are tried.
+    /// The specification with this number for the key at that place, in the order in which they are tried.
     pub(crate) fn nth(&self, place: usize, origin: usize) -> &dyn Specification {
         self.of(place).nth(origin).unwrap_or(&*self.shared)
     }

@@ -45,7 +45,7 @@ pub(crate) struct Registration {
     history_checker: Option<&'static dyn HistoryChecker>,
     pub(crate) online: OnlineEngine,
     pub(crate) explain: Template,
-    /// Those lints that apply only to some models.
+    /// The lints that apply to this model, among those that apply only to some.
     pub(crate) lints: &'static [FindingKind],
     items: Option<Items>,
 }
@@ -58,7 +58,7 @@ pub(crate) enum OnlineEngine {
     Sweep(MakeSweep),
     /// By a search; or by checking prefixes again and again, if the model has a [`HistoryChecker`].
     Search,
-    /// Not at all: a prefix of a valid history may be invalid.
+    /// The history is not checked meanwhile, since a prefix of a valid history may be invalid.
     Never,
 }
 
@@ -472,7 +472,7 @@ mod tests {
     use crate::Verdict;
     use crate::specification::{OpClass, Specification};
 
-    /// It knows the functions of a register, and means something else by them.
+    /// A model that knows the functions of a register, and means something else by them.
     struct Own;
 
     impl Specification for Own {

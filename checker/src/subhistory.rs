@@ -101,7 +101,7 @@ pub(crate) fn classify(
     classify_until(history, operations, specification, &Interruption::never())
 }
 
-/// The same, unless it is interrupted.
+/// Like [`classify`], but it fails once it is interrupted.
 pub(crate) fn classify_until(
     history: &History,
     operations: &[OpId],

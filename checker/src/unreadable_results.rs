@@ -18,9 +18,9 @@ const SHOWN_MAX: usize = 300;
 
 /// What a model makes of an operation.
 pub(crate) enum Answer {
-    /// It understands all of it.
+    /// The model understands the whole operation.
     Understood(Option<OpClass>),
-    /// It understands the call alone.
+    /// The model understands the call alone.
     Unreadable {
         /// What the operation did, for all that is known without its result.
         class: Option<OpClass>,

@@ -64,7 +64,7 @@ impl Witness {
         steps.max_by_key(Vec::len).unwrap_or_default()
     }
 
-    /// The same, from the initial states of these specifications.
+    /// Describes each step, starting from the initial states of these specifications.
     fn describe_from(
         &self,
         specifications: &BTreeMap<Option<&Value>, &dyn Specification>,

@@ -69,7 +69,7 @@ enum Setting {
     TimeLimit(Duration),
     Seed(u64),
     Workload(&'static str),
-    /// As on the command line.
+    /// A value as it is written on the command line.
     Text(String),
 }
 

@@ -53,18 +53,18 @@ impl ClockKind {
 /// What one fault does to one clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ClockFault {
-    /// It is ahead by this many nanoseconds; behind if negative.
+    /// The clock is ahead by this many nanoseconds, or behind if the number is negative.
     Jump(i64),
-    /// It gains so much of every second, in parts of [`UNIT`]; loses if negative.
+    /// The clock gains this much of every second, in parts of [`UNIT`], or loses if the number is negative.
     Skew(i64),
-    /// It is ahead by `by` nanoseconds for half of every period, and right for the other half.
+    /// The clock is ahead by `by` nanoseconds for half of every period, and right for the other half.
     Strobe {
         /// Behind if negative.
         by: i64,
         /// Half a period, in nanoseconds: a power of two, below 2^31.
         half: i64,
     },
-    /// It runs twice as fast for half of every period, and almost stops for the other half.
+    /// The clock runs twice as fast for half of every period, and almost stops for the other half.
     Stutter {
         /// Half a period, in nanoseconds: a power of two, below 2^31.
         half: i64,

@@ -84,7 +84,7 @@ pub fn thread_stats(pid: i32) -> Vec<Stat> {
         .collect()
 }
 
-/// Those threads of a process that have not ended; empty if it is gone.
+/// The threads of a process that have not ended. The set is empty if the process is gone.
 pub fn threads(pid: i32) -> BTreeSet<i32> {
     threads_that(pid, |stat| !stat.has_ended())
 }
@@ -165,13 +165,13 @@ fn parse_call(line: &str) -> Option<String> {
 
 /// The signals of a thread and its process. Signal 1 is the lowest bit.
 pub struct Signals {
-    /// Those that were sent, and are not delivered yet.
+    /// The signals that were sent, and are not delivered yet.
     pub pending: u64,
-    /// Those that the thread holds back.
+    /// The signals that the thread holds back.
     pub blocked: u64,
-    /// Those that the process has asked to ignore.
+    /// The signals that the process has asked to ignore.
     pub ignored: u64,
-    /// Those that have a handler.
+    /// The signals that have a handler.
     pub caught: u64,
 }
 
@@ -204,7 +204,7 @@ pub fn processor_time(thread: i32) -> Option<Duration> {
     sum_of_times(&format!("/proc/{thread}/task/{thread}/stat"), 2)
 }
 
-/// The same for a whole process, with the children that it has collected.
+/// How long a whole process has run, together with the children that it has collected.
 pub fn processor_time_with_children(pid: i32) -> Option<Duration> {
     sum_of_times(&format!("/proc/{pid}/stat"), 4)
 }
@@ -291,7 +291,7 @@ pub fn family(leader: i32) -> BTreeSet<i32> {
     }
 }
 
-/// Those of that [`family`] that have not ended.
+/// The processes of a [`family`] that have not ended.
 pub fn live_family(leader: i32) -> Vec<i32> {
     family(leader).into_iter().filter(|&pid| is_alive(pid)).collect()
 }

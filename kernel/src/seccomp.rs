@@ -22,11 +22,11 @@ const ARCHITECTURE: Option<u32> = if cfg!(target_arch = "x86_64") {
 /// The system calls that a filter traps. It allows all others, and all of a 32-bit program.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Calls<'a> {
-    /// Their numbers.
+    /// The numbers of the trapped calls.
     pub trapped: &'a [c_long],
-    /// Each of these is allowed all the same, if the argument at the given position has the given value.
+    /// The calls that are allowed all the same, if the argument at the given position has the given value.
     pub except: &'a [(c_long, usize, c_int)],
-    /// Each of these is trapped only if the argument at the given position has one of the given values.
+    /// The calls that are trapped only if the argument at the given position has one of the given values.
     pub only: &'a [(c_long, usize, &'a [c_int])],
 }
 

@@ -163,7 +163,7 @@ fn claim_network() -> std::io::Result<()> {
     unix::net::UnixDatagram::bind_addr(&name).map(std::mem::forget)
 }
 
-/// Those at which other containers can reach this one, IPv4 first.
+/// The addresses at which other containers can reach this one, IPv4 first.
 fn own_addresses() -> Result<containers::Addresses, String> {
     let interfaces = nix::ifaddrs::getifaddrs().map_err(|error| format!("can't list addresses: {error}"))?;
     let ip = |address: nix::sys::socket::SockaddrStorage| match (

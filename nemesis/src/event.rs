@@ -19,15 +19,15 @@ const BEFORE_REPLY: &str = "=>";
 /// What the system does.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Kind {
-    /// It writes to its log.
+    /// The system writes to its log.
     Log,
-    /// It makes a system call.
+    /// The system makes a system call.
     Call,
-    /// It sends on a connection that it has made.
+    /// The system sends on a connection that it has made.
     Request,
-    /// It sends on one that it has accepted.
+    /// The system sends on a connection that it has accepted.
     Reply,
-    /// It enters a function.
+    /// The system enters a function.
     Function,
 }
 
@@ -40,7 +40,7 @@ pub struct Event {
     pub count: usize,
     /// The name of the call or the function, or what the line or the request has, in this order.
     pub words: Vec<String>,
-    /// The same for the reply.
+    /// The words that the reply has, in this order.
     pub reply_words: Vec<String>,
 }
 

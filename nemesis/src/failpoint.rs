@@ -29,7 +29,7 @@ pub(crate) enum Place {
     Call(ChosenCall),
     /// Wherever a visit adds most.
     AnyCrashPoint,
-    /// The same, but no visit is repeated.
+    /// Wherever a visit adds most, but no visit is repeated.
     NewCrashPoint,
 }
 
@@ -60,7 +60,7 @@ impl Failpoint {
         }
     }
 
-    /// The one that holds this call, if it begins to count with the earlier ones.
+    /// The failpoint that holds this call, if it begins to count with the earlier calls.
     pub fn at(earlier: &[RecordedCall], call: &RecordedCall, is_after: bool) -> Failpoint {
         let point = &call.point;
         let counts = |it: &&RecordedCall| {
@@ -80,7 +80,7 @@ impl Failpoint {
         }
     }
 
-    /// The same with one more crash, in the restart.
+    /// Adds one more crash, which comes in the restart.
     pub fn and_then(mut self, next: Failpoint) -> Failpoint {
         if let Place::Call(call) = next.place {
             self.then.push(call);
@@ -98,13 +98,13 @@ impl Failpoint {
         !matches!(self.place, Place::Call(_))
     }
 
-    /// The same with another time to wait, cut to whole seconds, but at least one.
+    /// Sets the time to wait. It is cut to whole seconds, and is at least one second.
     pub fn within(self, within: Duration) -> Failpoint {
         let within = Duration::from_secs(within.as_secs().max(1));
         Failpoint { within, ..self }
     }
 
-    /// The same with the usual time to wait.
+    /// Sets the time to wait back to the usual one.
     pub fn within_usual_time(self) -> Failpoint {
         self.within(WITHIN)
     }
@@ -121,7 +121,7 @@ impl Failpoint {
         Some((chosen.call.name(), files))
     }
 
-    /// The same for the first call of its kind.
+    /// Moves the failpoint to the first call of its kind.
     pub fn at_first_call(mut self) -> Failpoint {
         if let Place::Call(chosen) = &mut self.place {
             chosen.number = 1;
@@ -129,7 +129,7 @@ impl Failpoint {
         self
     }
 
-    /// One for each of its crashes, in order.
+    /// A failpoint for each crash of this one, in order.
     pub fn crashes(&self) -> Vec<Failpoint> {
         let first = Failpoint {
             then: Vec::new(),
@@ -144,7 +144,7 @@ impl Failpoint {
         [first].into_iter().chain(later).collect()
     }
 
-    /// Those with some of its consecutive crashes only, the fewest and latest first.
+    /// The failpoints that have only some consecutive crashes of this one, the fewest and latest first.
     pub fn parts(&self) -> Vec<Failpoint> {
         let Place::Call(first) = &self.place else {
             return Vec::new();

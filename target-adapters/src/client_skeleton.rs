@@ -18,11 +18,11 @@ const BACKOFF: Duration = Duration::from_millis(100);
 /// broken.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum OpError {
-    /// It certainly had no effect: `fail`.
+    /// The operation certainly had no effect: `fail`.
     Definite(String),
-    /// The same, and the next operation would probably be turned away too: the client backs off first.
+    /// The operation certainly had no effect, and the next one would probably be turned away too. The client backs off first.
     Unavailable(String),
-    /// It may have taken effect, or may yet: `info`.
+    /// The operation may have taken effect, or may yet: `info`.
     Indefinite(String),
 }
 
@@ -147,7 +147,7 @@ pub(crate) async fn until<T, E: Display>(
         .map_err(|error| error.to_string())
 }
 
-/// The same, for a duration.
+/// Awaits a request for at most this long. A timeout is an error like any other.
 pub(crate) async fn within<T, E: Display>(
     timeout: Duration,
     request: impl Future<Output = Result<T, E>>,

@@ -60,7 +60,7 @@ pub(crate) struct Etcd {
     /// The lease of the cluster that this was made for.
     lease: Option<Arc<Lease>>,
     setup: Setup,
-    /// That cluster's, if it is for a run.
+    /// The side load of the cluster that this was made for, if it is for a run.
     side_load: Option<Arc<SideLoad>>,
 }
 

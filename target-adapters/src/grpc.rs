@@ -62,7 +62,7 @@ impl Connection {
         Ok(connection)
     }
 
-    /// The same, without waiting for the node.
+    /// Connects, and does not wait until the node answers.
     pub(crate) async fn open_unanswered(at: SocketAddr, window: u32) -> Result<Connection, String> {
         let opened = async {
             let socket = tcp::connect(at, None).await?;
@@ -77,7 +77,7 @@ impl Connection {
         opened.await.map_err(|error| error.to_string())
     }
 
-    /// The same, on a stream that is open.
+    /// Begins a connection on a stream that is already open.
     pub(crate) async fn over(
         stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
         origin: String,

@@ -18,7 +18,7 @@ pub(crate) fn client(timeout: Duration, source: Option<IpAddr>) -> Result<reqwes
     client_for_tries(timeout, timeout, source)
 }
 
-/// The same, for a caller that limits each attempt to `patience`.
+/// An HTTP client without retries, redirects or proxies, for a caller that limits each attempt to `patience`.
 pub(crate) fn client_for_tries(
     patience: Duration,
     timeout: Duration,

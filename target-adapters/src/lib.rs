@@ -118,7 +118,7 @@ pub fn version_command(definition: &Path) -> Option<(Vec<String>, ProcessEnv)> {
     defined(definition).ok()?.version_command()
 }
 
-/// The same target with these values for variables of its definition.
+/// A copy of the target with these values for the variables of its definition.
 ///
 /// # Errors
 /// When it is no definition, or is not valid with them.

@@ -48,7 +48,7 @@ use crate::{
 pub(crate) struct Maelstrom {
     /// None in the instance that all clusters share.
     remarks: Option<Arc<Diagnostics>>,
-    /// Likewise.
+    /// The options of a cluster. They are `None` in the instance that all clusters share.
     options: Option<Options>,
     keys: Option<KeyNumbers>,
     relay: OnceLock<Arc<MaelstromRelay>>,

@@ -346,7 +346,8 @@ impl Nats {
         })
     }
 
-    /// Not among a node's data if that can be helped: a flipped bit could lock clients out, and NATS would get the blame.
+    /// The folder of the configuration. It is not among a node's data if that can be helped: a flipped bit could lock clients
+    /// out, and NATS would get the blame.
     fn configuration_folder<'a>(&'a self, data: &'a Path) -> &'a Path {
         self.shared.as_deref().unwrap_or(data)
     }

@@ -250,7 +250,7 @@ enum Attempt {
         leader: Option<String>,
         why: String,
     },
-    /// It may have happened.
+    /// The operation may have happened.
     Indefinite(String),
 }
 

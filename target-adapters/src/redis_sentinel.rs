@@ -134,8 +134,8 @@ fn server_file(cluster: &[Node], node: &Node, data: &Path) -> String {
     lines.join("\n") + "\n"
 }
 
-/// It lists the other nodes in the form in which a sentinel records those it has discovered, so it knows all of them from the
-/// start.
+/// The configuration file of a sentinel. It lists the other nodes in the form in which a sentinel records those it has
+/// discovered, so the sentinel knows all of them from the start.
 fn sentinel_file(cluster: &[Node], node: &Node, data: &Path) -> String {
     let quorum = cluster.len() / 2 + 1;
     let mut lines = vec![

@@ -12,7 +12,7 @@ pub(crate) const READ_LIMIT: Duration = Duration::from_secs(20);
 /// Why a node that went on while it was read is not compared.
 pub(crate) const STILL_CHANGING: &str = "it is still changing";
 
-/// So many bytes of a value are shown.
+/// How many bytes of a value are shown.
 const SHOWN_BYTES: usize = 24;
 
 /// A short text that stands for these bytes: themselves, or their beginning and a hash of all.

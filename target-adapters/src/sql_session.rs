@@ -11,7 +11,8 @@ use tokio::time::{Instant, timeout};
 use crate::client_skeleton::{OpError, back_off, not_sent, within};
 use crate::{BoxFuture, Client, Completion, Request};
 
-/// It is not among the declared types, because users' definitions may have an object of their own with this name.
+/// The name of the object of SQL sessions. It is not among the declared types, because users' definitions may have an object of
+/// their own with this name.
 pub(crate) const OBJECT: &str = "sql";
 pub(crate) const FUNCTIONS: &[&str] = &["execute", "dialect"];
 

@@ -62,7 +62,7 @@ pub(crate) fn config(verify: Verify<'_>, identity: Option<[&Path; 2]>) -> Result
 #[derive(Clone)]
 pub(crate) struct Secure {
     pub(crate) config: Arc<ClientConfig>,
-    /// If not, a server without TLS is used without.
+    /// Whether TLS is required. If not, a server that lacks TLS is used without it.
     pub(crate) is_required: bool,
 }
 

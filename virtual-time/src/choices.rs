@@ -46,7 +46,7 @@ impl Choices {
         self.node as Time * START_GAP + jitter.cast_signed()
     }
 
-    /// Of the threads that can run, the one with the lowest rank does. Ranks change with each `round`.
+    /// The rank of a thread. Among the threads that can run, the one with the lowest rank does. Ranks change with each `round`.
     pub(crate) fn rank(self, thread: u64, round: u64) -> u64 {
         self.number(1, thread, round)
     }

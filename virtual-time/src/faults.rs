@@ -29,7 +29,7 @@ pub trait Links: Debug + Send {
     /// How much longer than usual these bytes take, which are sent so long after virtual time began.
     fn delay(&mut self, link: [Ipv4Addr; 2], bytes: usize, now: Duration) -> Duration;
 
-    /// The same for a datagram, which nobody sends again. A cut has its say when that arrives.
+    /// What becomes of a datagram, which nobody sends again. A cut is applied only when the datagram arrives.
     fn fate(&mut self, link: [Ipv4Addr; 2], bytes: usize, now: Duration) -> Fate;
 }
 

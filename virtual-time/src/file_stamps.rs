@@ -21,9 +21,9 @@ const PREPARATION_MAX: Time = 600 * SECOND;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Stamps {
     pub(crate) born: i64,
-    /// Of its content.
+    /// When the file's content last changed.
     pub(crate) modified: i64,
-    /// Of its content or its inode.
+    /// When the file's content or its inode last changed.
     pub(crate) changed: i64,
 }
 
@@ -40,7 +40,7 @@ impl Stamps {
 #[derive(Debug)]
 pub(crate) struct FileStamps {
     really_began: i64,
-    /// Those of a file that was changed where we did not see it.
+    /// The stamps of a file that was changed where we did not see it.
     unseen: Stamps,
     /// Positions in `files`. A name stays when its file is removed, because a power cut may bring that back.
     names: BTreeMap<PathBuf, usize>,

@@ -29,7 +29,7 @@ use super::{Departure, Disk, Launch, Links, Pipes, SECOND, Stalls, Stuck, Time, 
 
 /// The nodes get the pids after this one, so that theirs don't depend on how many threads the controller has started.
 const LAST_PID: &str = "999";
-/// The same for servers, which come after the controller and whatever it has started to find them.
+/// Servers get the pids after this one, since they come after the controller and whatever it has started to find them.
 const LAST_PID_BEFORE_SERVERS: &str = "1999";
 /// When their test begins, however long the controller has taken to prepare it.
 const BEGINNING: Time = 60 * SECOND;
@@ -69,7 +69,7 @@ pub struct Supervisor {
     servers: Option<Servers>,
     /// Found outside of a run, which reports it.
     stuck: Option<(usize, Stuck)>,
-    /// Those that this thread had before it was bound to one.
+    /// The processors that this thread had before it was bound to one.
     processors: Option<CpuSet>,
 }
 
@@ -346,7 +346,7 @@ impl Supervisor {
         }
     }
 
-    /// That of servers, and the present.
+    /// The network of servers, and the present time.
     pub fn network(&mut self) -> Option<(&mut Network, Time)> {
         let now = self.now();
         Some((&mut self.servers.as_mut()?.network, now))

@@ -28,7 +28,7 @@ pub(crate) struct Watchdog(Arc<Mutex<Watched>>);
 /// What to do about a thread that takes long.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Patience {
-    /// It gets SIGSTOP once it has computed for so long.
+    /// The thread gets SIGSTOP once it has computed for so long.
     pub(crate) stop_after: Option<Duration>,
     /// Whether it may take any time.
     pub(crate) is_endless: bool,

@@ -32,8 +32,8 @@ const READS: u32 = 20;
 const AMOUNT_MAX: i64 = 999_999;
 /// A counter takes such amounts until their sum has reached this, so that it fits into 32 bits.
 const SUM_MAX: i64 = 1 << 30;
-/// It also takes no more once the outcomes of so many are unknown. Any subset of those may have been made, which is work for the
-/// checker, and the sums of many subsets would explain any count.
+/// A counter also takes no more amounts once this many have an unknown outcome. Any subset of those may have been made, which is
+/// work for the checker, and the sums of many subsets would explain any count.
 const UNKNOWN_MAX: u32 = 8;
 
 /// What a counter has been given.

@@ -97,7 +97,7 @@ struct Operations {
     /// None without transactions.
     txn_length: Option<u32>,
     poll_percent: u32,
-    /// Of any key; none if each counts its own.
+    /// The last value of any key, or `None` if each key counts its own.
     last_value: Option<i64>,
     /// Every key that anything was sent to.
     offsets: BTreeMap<u64, Offsets>,

@@ -24,7 +24,7 @@ pub(crate) struct Keys {
 #[derive(Debug)]
 pub(crate) struct Key {
     pub(crate) name: Value,
-    /// It is replaced after this operation.
+    /// Whether the key is replaced after this operation.
     pub(crate) is_done: bool,
 }
 
@@ -40,7 +40,7 @@ impl Keys {
         }
     }
 
-    /// One of those in use.
+    /// Picks one of the keys in use.
     pub(crate) fn pick(&mut self, rng: &mut Random) -> Key {
         while self.in_use.len() < self.at_a_time {
             self.in_use.push((self.next, 0));

@@ -83,7 +83,7 @@ pub trait Workload: Sync {
         self.generator()
     }
 
-    /// The same, for a workload that supports more than the [`Settings`]. A run calls this one.
+    /// The operations of a run with these parameters, for a workload that supports more than the [`Settings`]. A run calls this method.
     fn generator_for(&self, parameters: &Parameters) -> Box<dyn Generator> {
         self.generator_with(parameters)
     }
@@ -175,7 +175,7 @@ pub fn shortfalls(workload: &dyn Workload, history: &History) -> Vec<String> {
     too_few(workload.functions(), history, OK_MIN)
 }
 
-/// The same for a workload that makes some calls seldom or never. Most are only missed if they fail again and again.
+/// The shortfalls of a workload that makes some calls seldom or never. Most calls are only missed if they fail again and again.
 pub fn shortfalls_on_map(history: &History, least: u64) -> Vec<String> {
     /// A fault may spoil a few calls in a row.
     const FAILURES_MAX: u64 = 10;
@@ -222,7 +222,7 @@ pub fn too_few(wanted: &[&str], history: &History, least: u64) -> Vec<String> {
     too_few_in_load(wanted, history, least, u64::MAX)
 }
 
-/// The same, where one is enough of a function that is called only after the load, which has ended by `load_ns`.
+/// Like [`too_few`], but one ok operation is enough for a function that is called only after the load, which has ended by `load_ns`.
 pub fn too_few_in_load(wanted: &[&str], history: &History, least: u64, load_ns: u64) -> Vec<String> {
     let mut ok: BTreeMap<&str, u64> = wanted.iter().map(|&f| (f, 0)).collect();
     let mut is_final = BTreeMap::new();

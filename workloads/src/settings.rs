@@ -17,7 +17,7 @@ pub struct Settings {
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 #[non_exhaustive]
 pub struct Parameters {
-    /// They are also reached through `Deref`.
+    /// The settings, which are also reached through `Deref`.
     pub settings: Settings,
     /// How many keys are in use at a time.
     pub key_count: Option<u32>,

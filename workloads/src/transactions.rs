@@ -60,7 +60,7 @@ pub(crate) struct Mixed {
     keys: Skewed,
     length_max: u32,
     read_percent: u32,
-    /// Of any key; none if each counts its own.
+    /// The last value of any key, or `None` if each key counts its own.
     last_value: Option<i64>,
 }
 
@@ -165,7 +165,7 @@ impl Skewed {
         self.names.of(self.number(slot))
     }
 
-    /// One that is in use, or was.
+    /// Draws a key that is in use, or was.
     fn any(&self, rng: &mut Random) -> Value {
         self.names.of(rng.random_range(0..self.next))
     }

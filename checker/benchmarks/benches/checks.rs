@@ -3,7 +3,7 @@
 use criterion::{BatchSize, Criterion, criterion_group, criterion_main};
 use partita_checker_benchmarks::rows::{Checker, ROWS};
 
-/// Those that end within a fraction of a second.
+/// The cases that end within a fraction of a second.
 const QUICK: &[&str] = &[
     "register-unique-100k",
     "repeated-10k",

@@ -314,7 +314,7 @@ impl Generator {
         }
     }
 
-    /// Another answer than the right one, if the operation has one to give.
+    /// An answer that differs from the right one, if the operation has one to give.
     fn wrong_answer(&mut self, open: &Open, right: &Value) -> Option<Value> {
         match (self.shape.object, open.f, right) {
             (Object::Register, "read", _) => {

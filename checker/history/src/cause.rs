@@ -14,7 +14,7 @@ pub enum Cause {
     Unclear,
     /// A read succeeded, but the client did not find the result in the response.
     NoResult,
-    /// The same, for a response that may simply mean "no value".
+    /// A read succeeded, and the client found no result in a response that may simply mean "no value".
     NoResultYet,
     /// The response has this HTTP status.
     Status(u16),
@@ -68,7 +68,7 @@ impl Cause {
         Cause::split(error).map(|(cause, _)| cause)
     }
 
-    /// The same, with the detail.
+    /// The cause of the error with this text, and the detail that follows it.
     pub fn split(error: &str) -> Option<(Cause, &str)> {
         if let Some(rest) = error.strip_prefix("HTTP ") {
             let (status, detail) = rest.split_once(' ').unwrap_or((rest, ""));

@@ -16,7 +16,7 @@ const TOLD_MAX: usize = 4;
 pub struct DiskLoss {
     /// The node.
     pub node: String,
-    /// Those that most often explain a failure come first.
+    /// The changes that were lost. The kinds that most often explain a failure come first.
     pub changes: Vec<LostChange>,
     /// How many more there were.
     #[serde(default)]
@@ -28,13 +28,13 @@ pub struct DiskLoss {
 #[serde(tag = "kind", rename_all = "kebab-case")]
 #[expect(missing_docs, reason = "each variant's text explains its fields")]
 pub enum LostChange {
-    /// So many pages could be read, but a failed fsync had left them unwritten.
+    /// This many pages could be read, but a failed fsync had left them unwritten.
     FailedFsync { path: String, pages: u64 },
     /// The file has the name `path` again, and no longer `to`.
     Rename { path: String, to: String },
     /// The two files have their old names again.
     Exchange { path: String, to: String },
-    /// Of the last write, which had `bytes`, the first `kept` are left.
+    /// The last write had `bytes` bytes, and only the first `kept` are left.
     Torn { path: String, bytes: u64, kept: u64 },
     /// Writes of so many bytes in all are gone, or a change of the size is.
     Data {
@@ -43,7 +43,7 @@ pub enum LostChange {
         size_before: u64,
         size_after: u64,
     },
-    /// So many pages were changed in memory only.
+    /// This many pages were changed in memory only.
     Mapped { path: String, pages: u64 },
     /// The name is gone.
     Creation { path: String },

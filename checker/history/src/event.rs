@@ -25,11 +25,11 @@ pub enum Event {
 pub enum EventType {
     /// The operation began.
     Invoke,
-    /// It happened.
+    /// The operation happened.
     Ok,
-    /// It certainly did not happen.
+    /// The operation certainly did not happen.
     Fail,
-    /// It is unknown whether it happened, or will.
+    /// Nobody knows whether the operation happened, or will.
     Info,
 }
 
@@ -100,9 +100,9 @@ pub struct FaultEvent {
 pub enum FaultPhase {
     /// The seeded schedule asked for it.
     Planned,
-    /// It was applied, and probed.
+    /// The fault was applied, and probed.
     Injected,
-    /// It was undone, and probed again.
+    /// The fault was undone, and probed again.
     Healed,
 }
 
@@ -113,9 +113,9 @@ pub enum FaultOutcome {
     /// The probe confirmed the fault, or its healing.
     #[serde(rename = "took")]
     Confirmed,
-    /// It was not applied, for example because there was no leader to hit.
+    /// The fault was not applied, for example because there was no leader to hit.
     Skipped,
-    /// It was applied, but the probe could not confirm it.
+    /// The fault was applied, but the probe could not confirm it.
     Uncertain,
 }
 
@@ -191,7 +191,7 @@ pub struct ClockChange {
     /// How much too fast it ran, in parts per million; negative: too slow.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub drift_ppm: Option<i64>,
-    /// If it changed back and forth: after how many nanoseconds each time.
+    /// The nanoseconds between two changes, if the clock changed back and forth.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub every_ns: Option<u64>,
 }

@@ -41,11 +41,11 @@ pub struct FaultSpan {
 /// All spans of one fault, in their order.
 #[derive(Debug)]
 pub struct FaultSpans {
-    /// Those that ended during the injection, such as the first cut of a handover.
+    /// The spans that ended during the injection, such as the first cut of a handover.
     pub first: Vec<FaultSpan>,
-    /// The one that the event describes. It is certain from its probe on.
+    /// The span that the event describes. It is certain from its probe on.
     pub main: FaultSpan,
-    /// Those that repeated it during the healing.
+    /// The spans that repeated the fault during the healing.
     pub again: Vec<FaultSpan>,
     /// Whether the fault has recorded the main one. If not, that ends at some time during the healing.
     pub is_recorded: bool,

@@ -116,19 +116,19 @@ impl<'a> From<&'a OpEvent> for Record<'a> {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Dialect {
-    /// It is a table or home-made JSON, of which no part may be passed over.
+    /// Whether the history is a table or home-made JSON, of which no part may be passed over.
     pub is_of_records: bool,
-    /// It is written in Go, where unset values are `""` or 0.
+    /// Whether the program is written in Go, where unset values are `""` or 0.
     pub has_zero_values: bool,
     /// Reads return `[version, value]`, and a compare-and-set is given `[version, value]`.
     pub has_versions: bool,
-    /// It is a report of etcd's robustness tests.
+    /// Whether the history is a report of etcd's robustness tests.
     pub is_etcd_report: bool,
     /// Clients that are not in it wrote to the same keys.
     pub lacks_clients: bool,
     /// The only sign of such clients is values that nobody in it wrote, which the system may as well have made up.
     pub may_be_whole: bool,
-    /// One of its files could not be read to its end.
+    /// Whether one of the history's files could not be read to its end.
     pub is_damaged: bool,
 }
 

@@ -42,7 +42,7 @@ pub type ExampleCall = (&'static str, &'static str, Option<&'static str>);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Signature {
-    /// It never changes the object.
+    /// Whether the function never changes the object.
     pub is_read_only: bool,
     /// The history needs its result.
     pub has_result: bool,
@@ -50,7 +50,7 @@ pub struct Signature {
     pub returns_written: bool,
     /// Its argument is one item to store or to look for.
     pub takes_item: bool,
-    /// It only prepares the client for other operations, so a run needs few of them.
+    /// Whether the function only prepares the client for other operations, so that a run needs few of them.
     pub is_preparation: bool,
 }
 

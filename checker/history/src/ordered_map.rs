@@ -8,7 +8,7 @@ use crate::object::ORDERED_MAP;
 
 /// Not a call of a client: the store's process has ended in any way, and another has taken its place.
 pub const RESTART: &str = "restart";
-/// The same after a clean close.
+/// Not a call of a client: the store was closed cleanly, and opened again.
 pub const REOPEN: &str = "reopen";
 /// The process number under which a run records both. No client gets that far.
 pub const RESTARTER: u64 = 1_000_000_000;

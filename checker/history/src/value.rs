@@ -66,7 +66,7 @@ impl Value {
         map.entries().iter().find(is_named).map(|(_, value)| value)
     }
 
-    /// The same, where an absent member counts as null.
+    /// The member of a map that has this name, or null if there is none.
     pub fn member(&self, name: &str) -> &Value {
         self.get(name).unwrap_or(&Value::Null)
     }

@@ -61,7 +61,7 @@ pub fn with_tables(sql: &str, prefix: &str) -> String {
 pub enum Level {
     /// Each transaction works on what the one before it left.
     Serializable,
-    /// It may work on an earlier state, if the rows that it changes are still the same.
+    /// A transaction may work on an earlier state, if the rows that it changes are still the same.
     SnapshotIsolation,
 }
 
@@ -239,9 +239,9 @@ pub enum Answer {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ReplayOutcome {
-    /// It committed: the answers to its [lasting](TestCase::lasting) steps, and the rows afterwards.
+    /// The transaction committed: the answers to its [lasting](TestCase::lasting) steps, and the rows afterwards.
     Done(Vec<Answer>, #[serde(with = "shared")] State),
-    /// It broke a constraint, with this error.
+    /// The transaction broke a constraint, with this error.
     Refused(String),
     /// The rows on which it was to run break a constraint, with this error.
     Impossible(String),
@@ -286,7 +286,7 @@ pub struct Exception {
     pub source: String,
     /// When it applies.
     pub when: When,
-    /// It concerns the writes and locking reads that contain one of these texts. With none, it concerns them all.
+    /// The exception concerns the writes and locking reads that contain one of these texts. With none, it concerns them all.
     #[serde(default)]
     pub statements: Vec<String>,
     /// The isolations at which the database has it. With none, it has it at all of them.

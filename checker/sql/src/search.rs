@@ -123,11 +123,11 @@ pub(crate) enum Objection<'a> {
     Answer(usize, &'a Answer),
     /// The last transaction would break a constraint.
     Refused(&'a str),
-    /// Its snapshot would.
+    /// The last transaction's snapshot would break a constraint.
     Impossible(&'a str),
-    /// It would change a row that has changed since its snapshot.
+    /// The transaction would change a row that has changed since its snapshot.
     Conflict,
-    /// These rows would be left.
+    /// The rows that would be left in the end.
     End(State),
     /// The right rows would be left, but they break a constraint.
     BrokenEnd(&'a str),

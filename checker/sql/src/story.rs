@@ -41,7 +41,7 @@ pub struct Line {
     pub sql: String,
     /// What it returned.
     pub answer: String,
-    /// If it was pending, the position of the last line that was sent meanwhile.
+    /// The position of the last line that was sent while this step was pending, if it was.
     pub pending_until: Option<usize>,
     /// Whether some order gives another answer.
     pub disputed: bool,

@@ -32,7 +32,7 @@ const LATE_ROUNDS: u64 = 4;
 /// be millions of them.
 const SMALL: usize = 1_000;
 
-/// Of the wrong answers in each of so many equal parts of their time, one is kept.
+/// The time of the wrong answers is cut into this many equal parts, and one answer of each part is kept.
 const WRONG_ANSWERS_MAX: u64 = 1_000;
 
 /// A history whose keys were judged by themselves, and not yet explained.
@@ -75,7 +75,7 @@ pub(super) fn judge<'h>(
     judge_groups(history, groups, origins, model, options, stop)
 }
 
-/// The same, for these groups with these specifications.
+/// Judges these groups of keys with these specifications.
 pub(super) fn judge_groups<'h>(
     history: &'h History,
     groups: KeyGroups<'h>,

@@ -65,7 +65,7 @@ impl<'a> Check<'a> {
         }
     }
 
-    /// The same check, for a caller who needs no tables or charts.
+    /// Turns the findings off, for a caller who needs no tables or charts.
     #[must_use]
     pub fn without_findings(self) -> Check<'a> {
         Check {

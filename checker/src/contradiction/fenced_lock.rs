@@ -94,9 +94,9 @@ fn too_many(ops: Subhistory<'_>, acquired: &[CompletedOp<'_>], releases: &[usize
 #[derive(Default)]
 struct Releases<'a> {
     all: Vec<usize>,
-    /// The first with each token.
+    /// The first release with each token.
     of_token: FxHashMap<&'a Value, usize>,
-    /// Those without a token, by process; each with the last end so far.
+    /// The releases without a token, by process. Each has the latest end among that process's releases so far.
     of_process: FxHashMap<&'a Value, Vec<(u32, usize)>>,
 }
 
@@ -121,7 +121,7 @@ impl<'a> Releases<'a> {
         this
     }
 
-    /// The first that may have ended this acquisition.
+    /// The first release that may have ended this acquisition.
     fn first_of(&self, acquire: &CompletedOp<'_>) -> Option<usize> {
         let own = self.of_process.get(&acquire.class.argument).and_then(|own| {
             let over = own.partition_point(|&(end, _)| end < acquire.invoked);

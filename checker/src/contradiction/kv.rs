@@ -16,9 +16,9 @@ type Appends<'a> = FxHashMap<&'a str, Vec<usize>>;
 pub(crate) enum WrongRead {
     /// Nothing that was written and appended by then gives it.
     Nowhere,
-    /// It has this string more often than it had been appended.
+    /// The result has this piece more often than the piece had been appended.
     TooOften(String),
-    /// It lacks what these appended.
+    /// The result lacks what these operations appended.
     Missing(Vec<usize>),
 }
 

@@ -29,9 +29,9 @@ const EASY_PER_OPERATION: u64 = 8;
 /// What a violation on one key means for the others.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum AfterViolation {
-    /// They are judged in full, as the violation may not stand.
+    /// The other keys are judged in full, as the violation may not stand.
     GoOn,
-    /// They get further rounds only as far as an easy key would need them.
+    /// The other keys get further rounds only as far as an easy key would need them.
     OnlyEasyKeys,
     /// Keys with fewer operations are not judged.
     Stop,

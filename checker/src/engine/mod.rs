@@ -81,7 +81,7 @@ impl<'a> Object<'a> {
         })
     }
 
-    /// Some of its entries, as input for an algorithm.
+    /// Makes some of the object's entries the input for an algorithm.
     pub(crate) fn subhistory<'s>(&'s self, entries: &'s [Entry]) -> Subhistory<'s> {
         Subhistory {
             entries,

@@ -62,9 +62,9 @@ pub(crate) struct Judgement {
 /// Why a search gave up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Shortage {
-    /// It did not give up, or the caller stopped it.
+    /// The search did not give up, or the caller stopped it.
     Nothing,
-    /// It had visited as many configurations as it might.
+    /// The search had visited as many configurations as it was allowed to.
     Configurations,
     Memory,
 }

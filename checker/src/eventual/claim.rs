@@ -27,7 +27,8 @@ pub(super) enum Said {
 pub(super) enum Missing {
     /// A list has fewer copies than the so many that were acknowledged.
     Copies(u32),
-    /// Of all last reads, the latest first, these lack it and these have it. `last_seen` is the last of all reads that has it.
+    /// The last reads in `lacking` lack the element, and those in `having` have it, each with the latest first. `last_seen` is
+    /// the last of all reads that has it.
     Wholly {
         lacking: Vec<OpId>,
         having: Vec<OpId>,
@@ -100,7 +101,7 @@ pub(super) enum Claim {
     /// `by` wrote `newer` over what `writer` had written, or over the initial value. A last read returns that.
     OverwrittenValue {
         writer: Option<OpId>,
-        /// It had returned the older value through the node of `by`, if only that shows their order.
+        /// An operation that had returned the older value through the node of `by`, if only that shows the order of the writes.
         seen: Option<OpId>,
         by: OpId,
         newer: Value,
@@ -113,8 +114,8 @@ pub(super) enum Claim {
         bound: i128,
     },
     WrongSum(WrongSum),
-    /// It went in more often than it came out, and `drain` found the queue empty in the end. So many dequeues have an unknown
-    /// outcome.
+    /// An item went in more often than it came out, and `drain` found the queue empty in the end. `unknown` counts the dequeues
+    /// of unknown outcome.
     LostItem {
         item: Value,
         put: Option<OpId>,

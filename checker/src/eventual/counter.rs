@@ -58,7 +58,7 @@ const BELOW: Kind = kind(
 pub struct CounterResult {
     /// The verdict, with its reason and violations.
     pub check: CheckResult,
-    /// One for each key.
+    /// The counter of each key.
     pub counters: Vec<Counter>,
 }
 

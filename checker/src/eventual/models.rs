@@ -11,7 +11,7 @@ pub(crate) struct Eventual {
     pub(crate) model: Model,
     /// The linearizable models that it weakens. The first is its own stronger form.
     pub(crate) weakens: &'static [Model],
-    /// The one of them that reads its operations.
+    /// The model among `weakens` that reads this model's operations.
     reads_as: Model,
     functions: &'static [Function],
 }

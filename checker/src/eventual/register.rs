@@ -39,7 +39,7 @@ pub(super) struct LastWrites<'h> {
 }
 
 impl<'h> LastWrites<'h> {
-    /// Of writes in the order of their invocations.
+    /// The writes must come in the order of their invocations.
     fn new(writes: impl Iterator<Item = Op<'h>>, by_client: bool) -> Self {
         let mut this = LastWrites {
             last: FxHashMap::default(),

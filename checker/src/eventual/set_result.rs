@@ -31,14 +31,14 @@ pub struct Element {
     pub fate: Fate,
     /// When it was first acknowledged or read, in nanoseconds on the history's clock.
     pub known_ns: Option<u64>,
-    /// As in Jepsen's set-full, from [`Element::known_ns`]: if it is stable, until the last read that lacked it began; if it
-    /// is lost, until the last read that had it began.
+    /// The latency as in Jepsen's set-full, from [`Element::known_ns`]. For a stable element it lasts until the last read that
+    /// lacked it began, and for a lost one until the last read that had it began.
     pub latency_ms: Option<u64>,
     /// Whether a read had it twice.
     pub is_duplicated: bool,
     /// The most copies in one read.
     pub(super) copies: u32,
-    /// If it is lost: the nodes whose final reads lack it, as places in [`SetResult::nodes`].
+    /// The nodes whose final reads lack the element, if it is lost, as places in [`SetResult::nodes`].
     pub missing_on: Vec<usize>,
     /// When each node first showed it.
     pub arrivals: Vec<Arrival>,
@@ -50,13 +50,13 @@ pub struct Element {
 pub enum Fate {
     /// From some moment on, every read had it.
     Stable,
-    /// It was acknowledged or read, and a final read lacks it.
+    /// The element was acknowledged or read, and a final read lacks it.
     Lost,
     /// No read shows whether it is there for good.
     NeverRead,
     /// A removal may have taken it, and the final reads fit that.
     Removed,
-    /// It was read, though no addition can have happened by then.
+    /// The element was read, though no addition can have happened by then.
     Unexpected,
 }
 

@@ -77,7 +77,7 @@ impl Recorded<'_> {
         }
     }
 
-    /// It began after all acknowledged writes had ended.
+    /// Whether the read ended ok, and began after all acknowledged writes had ended.
     fn is_last(&self, read: OpId) -> bool {
         let is_write =
             |id: OpId| self.is_ok(id) && !["read", "contains", "peek", "dequeue"].contains(&self.ops[id].f);

@@ -13,28 +13,28 @@ use crate::prose::node_or_client;
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Fate {
-    /// It is gone, and no operation can have removed it.
+    /// The item is gone, and no operation can have removed it.
     Lost,
-    /// It is a result that the acknowledged changes can't add up to.
+    /// The item is a result that the acknowledged changes can't add up to.
     Impossible,
-    /// It is missing, and the check can't tell whether for good.
+    /// The item is missing, and the check can't tell whether for good.
     LateOrLost,
-    /// It was seen more often than it was added.
+    /// The item was seen more often than it was added.
     Duplicated,
-    /// It was seen, and no operation can have added it.
+    /// The item was seen, and no operation can have added it.
     Unexpected,
-    /// It was seen after it was removed.
+    /// The item was seen after it was removed.
     Returned,
-    /// It went in earlier than another, and did not come out before it.
+    /// The item went in earlier than another, and did not come out before it.
     PassedOver,
-    /// It was not seen when it was there, and seen later.
+    /// The item was not seen when it was there, and seen later.
     Late,
     /// Nothing shows whether it is still there.
     #[default]
     Unaccounted,
     /// A removal may have taken it.
     Removed,
-    /// It arrived, and stayed or was delivered.
+    /// The item arrived, and stayed or was delivered.
     Ok,
 }
 
@@ -126,7 +126,7 @@ impl Item {
     }
 }
 
-/// So many items of one key have this fate.
+/// The number of items of one key that have one fate.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]

@@ -69,7 +69,7 @@ pub struct Findings {
 #[serde(default)]
 #[non_exhaustive]
 pub struct AnomalyCount {
-    /// As [`Anomaly::name`](crate::Anomaly::name).
+    /// The name of the kind, as in [`Anomaly::name`](crate::Anomaly::name).
     pub name: String,
     /// How many were found.
     pub count: usize,

@@ -7,7 +7,7 @@ use partita_history::Value;
 use super::{Findings, Item, Series};
 
 const ITEMS_MAX: usize = 20_000;
-/// So many items of each key are kept before any others, so that one key can't empty the table of another.
+/// How many items of each key are kept before any others, so that one key can't empty the table of another.
 const ROWS_OF_A_KEY: usize = 100;
 /// For all lanes of a series together.
 const POINTS_MAX: usize = 100_000;
@@ -77,7 +77,7 @@ fn short_list(value: &Value) -> Value {
     }
 }
 
-/// Of each group of neighbours, keeps the least, the median and the greatest. Without the least, medians would drift upwards.
+/// Keeps the least, the median and the greatest of each group of neighbouring points. Without the least, medians would drift upwards.
 fn thinned(mut series: Series) -> Series {
     let all: usize = series.lanes.values().map(Vec::len).sum();
     for points in series.lanes.values_mut().filter(|_| all > POINTS_MAX) {

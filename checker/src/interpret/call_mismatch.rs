@@ -125,7 +125,8 @@ fn repeats_its_steps(row: Row<'_>) -> bool {
     asked.map(gist).eq(returned.map(gist))
 }
 
-/// The same steps on the same keys, but for what was read. A result that is no transaction at all is unreadable instead.
+/// Whether a result has the steps that were asked for, on the same keys, apart from what was read. A result that is no
+/// transaction at all is unreadable instead.
 fn is_same_transaction(asked: &Value, returned: &Value) -> bool {
     let (Value::List(asked), Value::List(returned)) = (asked, returned) else {
         return true;

@@ -40,7 +40,7 @@ fn takes_key(f: &str) -> bool {
     parameters(f).is_some_and(|names| names.contains(&"key"))
 }
 
-/// Other tools give the map's key as that of the operation, and a value or a batch without a name.
+/// Names the arguments of a map's calls. Other tools give the map's key as that of the operation, and a value or a batch without a name.
 pub(super) fn name_arguments(history: &mut History) -> Result<(), PairingError> {
     let lacks_key = |row: &Row<'_>| takes_key(row.f()) && row.input().get("key").is_none();
     // Then no key names a test case. One on a call that takes none is refused, as it may be a bound.

@@ -9,7 +9,7 @@ use rustc_hash::FxHashSet;
 use super::Note;
 use crate::specification::{InitialState, Options};
 
-/// The same as another type.
+/// The value as another type: a number or a boolean as text, or such a text as a number or a boolean.
 pub(super) fn other(value: &Value) -> Option<Value> {
     match value {
         Value::Int(_) | Value::Number(_) | Value::Bool(_) => Some(Value::Str(value.to_string())),

@@ -13,7 +13,7 @@ use crate::specification::{Model, Specification};
 
 /// The members that a model reads in a map, or in each map of a list.
 struct Shape {
-    /// Those that it reads as a whole, or that its format defines as having no bearing.
+    /// The members that the model reads as a whole, or that its format defines as having no bearing.
     whole: &'static [&'static str],
     nested: &'static [(&'static str, &'static Shape)],
 }
@@ -64,7 +64,7 @@ const ASSIGN: Shape = flat(&["keys", "seek-to-beginning"]);
 const ASSIGNED: Shape = flat(&["keys", "seek-to-beginning", "committed"]);
 const NOTHING: Shape = flat(&[]);
 
-/// Those of a function's argument and result. The steps of logs are lists, of which the model refuses any other form.
+/// The shapes of a function's argument and result. The steps of logs are lists, of which the model refuses any other form.
 fn shapes(model: &Model, f: &str) -> Option<(&'static Shape, &'static Shape)> {
     Some(match f {
         "assign" | "subscribe" => (&ASSIGN, &ASSIGNED),

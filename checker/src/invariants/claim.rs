@@ -28,7 +28,7 @@ pub(super) enum Wrong {
         before: Value,
         now: Value,
     },
-    /// It lies beyond the `bound` that `first` and the transfers allow.
+    /// A balance lies beyond the `bound` that `first` and the transfers allow.
     Balance {
         account: Value,
         balance: i128,

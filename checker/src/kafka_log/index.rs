@@ -52,7 +52,7 @@ pub(super) struct Record {
     pub(super) key: Key,
     pub(super) message: MessageId,
     pub(super) offset: Option<Offset>,
-    /// That of its offset, if that counts; otherwise the message's first.
+    /// The rank of the record's offset, if that offset counts. Otherwise it is the first rank of the message.
     pub(super) rank: Option<Rank>,
 }
 

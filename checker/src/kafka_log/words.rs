@@ -11,7 +11,7 @@ use crate::specification::items_of;
 use crate::unreadable_results::shown;
 use crate::verdict::{Anomaly, Edge, EdgeKind};
 
-/// Of a longer cycle, the story tells only the first steps and the last. Its edges have them all.
+/// The story of a cycle with more steps than this tells only the first steps and the last. The anomaly's edges have them all.
 const TOLD_MAX: usize = 5;
 
 /// Makes an anomaly of each claim.

@@ -17,9 +17,9 @@ use crate::subhistory::Entry;
 /// What it counts for to ask the model for a step; and one more for so many bytes of the state.
 const NEW_STEP: u64 = 4;
 const BYTES_EACH: usize = 64;
-/// So many pairs of a completed operation and a class count for one, where the model says which classes matter.
+/// How many pairs of a completed operation and a class count for one unit of effort, where the model says which classes matter.
 const PAIRS_EACH: usize = 64;
-/// So much is spent between two looks at the caller's stop.
+/// How much effort is spent between two looks at the caller's stop.
 const STOP_INTERVAL: u64 = 1 << 12;
 
 /// The number of the initial state.
@@ -159,7 +159,7 @@ fn by_their_ends(entries: &[Entry]) -> Vec<Entry> {
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Progress {
     state: u32,
-    /// The first that is not in the order.
+    /// The first required operation that is not in the order.
     due: usize,
     /// The later ones that are, ascending.
     early: Vec<usize>,
@@ -178,7 +178,7 @@ struct Search<'s, 'a> {
     left_out: &'s LeftOut<'a>,
     /// By their ends.
     required: Vec<Entry>,
-    /// For each of these, the first invocation among it and the later ones.
+    /// For each required operation, the first invocation among it and the later ones.
     first_invoked: Vec<u32>,
     /// The pending ones and then the completed ones, each by their invocations.
     optional: Vec<Entry>,

@@ -54,7 +54,7 @@ const BLIND_FROM: usize = 6;
 const BLIND_FIRST_FROM: usize = 100;
 /// How many operations may be looked at to find an excuse: a fixed number, and more for each operation of the prefix.
 const EFFORT_TO_DOUBT: [u64; 2] = [100_000, 12];
-/// The same, to narrow a counterexample down.
+/// How many operations may be looked at to narrow a counterexample down, in the form of [`EFFORT_TO_DOUBT`].
 const EFFORT_TO_NARROW: [u64; 2] = [2_000_000, 200];
 /// How often what matters to some operations is added to them, before all are taken.
 const WIDENINGS_MAX: usize = 4;
@@ -104,7 +104,7 @@ pub(crate) fn minimise(object: &Object<'_>, violation: &Violation, budget: Budge
     core
 }
 
-/// These entries as the prefix has them: none made pending, and none blind.
+/// The entries as the prefix has them: none made pending, and none blind.
 fn as_recorded(prefix: &[Entry], entries: &[Entry]) -> Vec<Entry> {
     let is_kept = |entry: &&Entry| entries.binary_search_by_key(&entry.id, |it| it.id).is_ok();
     prefix.iter().filter(is_kept).copied().collect()

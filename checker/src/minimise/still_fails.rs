@@ -14,9 +14,9 @@ use crate::subhistory::Entry;
 /// small. For thousands of entries it may be more, up to two seconds: a story of so many would be none.
 const EFFORT: u64 = 300_000;
 const EFFORT_MAX: u64 = 2_000_000;
-/// And so many for each entry, as far as that goes.
+/// The effort of the probes for each entry. The total stays between [`EFFORT`] and [`EFFORT_MAX`].
 const EFFORT_EACH: u64 = 250;
-/// As many times all entries may be looked at in any case: enough to halve again and again what is large.
+/// How many times all entries may be looked at in any case: enough to halve again and again what is large.
 const ROUNDS: u64 = 16;
 /// The part of what is left that one search may take: what is that hard to decide is seldom worth it.
 const SHARE: u64 = 8;

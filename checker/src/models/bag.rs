@@ -24,7 +24,7 @@ pub(crate) const MODEL: Model = Model {
     specification: |options| Box::new(Bag(Collection::new(&KIND, options))),
 };
 
-/// It reads and describes operations like any collection; `next` only sorts its initial items.
+/// The bag reads and describes operations like any collection; `next` only sorts its initial items.
 static KIND: Kind = Kind {
     facts: Facts { model: MODEL.name },
     noun: "bag",
@@ -61,8 +61,8 @@ impl Layers {
         Layers(items_of(state).iter().filter_map(layer).collect())
     }
 
-    /// As a state, and as the same one whenever the same things may happen: no empty layers, and no more removals
-    /// than there are items for.
+    /// The layers as a state. States are equal whenever the same things may happen: they have no empty layers, and no more
+    /// removals than there are items for.
     fn state(self) -> Value {
         let mut kept: Vec<(Vec<Value>, i64)> = Vec::new();
         for (items, removals) in self.0 {
@@ -137,7 +137,7 @@ impl Specification for Bag {
         self.0.classify(operation)
     }
 
-    /// Not even finding it empty: that decides what removals of unknown outcome have taken.
+    /// No operation only observes, not even one that finds the bag empty: that decides what removals of unknown outcome have taken.
     fn is_observer(&self, _: &OpClass) -> bool {
         false
     }

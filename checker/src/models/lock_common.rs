@@ -9,9 +9,9 @@ use crate::specification::{FailMeaning, Function, function_names};
 pub(crate) const ACQUIRE: &str = "acquire";
 pub(crate) const RELEASE: &str = "release";
 pub(crate) const FUNCTIONS: &[Function] = &[function_names::ACQUIRE, function_names::RELEASE];
-/// It was refused because the lock (or too many permits) was held.
+/// The action of an operation that was refused because the lock (or too many permits) was held.
 pub(crate) const HELD: &str = "held";
-/// It was refused because the lock was not held.
+/// The action of an operation that was refused because the lock was not held.
 pub(crate) const NOT_HELD: &str = "not held";
 
 /// Whether an operation acquires or releases.

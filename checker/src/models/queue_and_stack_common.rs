@@ -9,7 +9,7 @@ use crate::specification::{Facts, FailMeaning, Function, OpClass, Options, Speci
 const PUT: &str = "put";
 const TAKE: &str = "take";
 const PEEK: &str = "peek";
-/// It found the collection empty.
+/// The action of an operation that found the collection empty.
 const EMPTY: &str = "empty";
 /// A removal of unknown outcome: what is next is gone, whatever it is.
 const REMOVE: &str = "remove";
@@ -17,15 +17,15 @@ const REMOVE: &str = "remove";
 /// What an operation does to a collection of items, ordered or not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect<'a> {
-    /// It puts this item in.
+    /// The operation puts this item in.
     Put(&'a Value),
-    /// It takes this item out.
+    /// The operation takes this item out.
     Take(&'a Value),
-    /// It finds that this item is the next to come out.
+    /// The operation finds that this item is the next to come out.
     Peek(&'a Value),
-    /// It finds nothing there.
+    /// The operation finds nothing there.
     Empty,
-    /// It takes some item out, or none.
+    /// The operation takes some item out, or none.
     Remove,
 }
 
@@ -48,9 +48,9 @@ pub(crate) fn items(state: &Value) -> Vec<Value> {
 /// Which item is the next to come out.
 #[derive(Clone, Copy)]
 pub(crate) enum Next {
-    /// The one that went in first.
+    /// The item that went in first.
     First,
-    /// The one that went in last.
+    /// The item that went in last.
     Last,
     /// The largest, by the order of values.
     Largest,

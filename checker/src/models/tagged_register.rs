@@ -38,7 +38,7 @@ pub(crate) const READ: &str = "read";
 const WRITE: &str = "write";
 pub(crate) const CAS: &str = "cas";
 const DELETE: &str = "delete";
-/// It found another tag than this one.
+/// The action of an operation that found another tag than this one.
 pub(crate) const DIFFERS: &str = "differs";
 const FUNCTIONS: &[Function] = &[
     function_names::READ,
@@ -89,7 +89,7 @@ pub(crate) fn left(class: &OpClass) -> Option<Held<'_>> {
     }
 }
 
-/// The same as a state.
+/// The state that a change leaves, whatever was there. It is `None` for an observer.
 pub(crate) fn state_after(class: &OpClass) -> Option<Value> {
     let state = |(tag, value): (&Value, &Value)| Value::pair(tag.clone(), value.clone());
     Some(left(class)?.map_or(Value::Null, state))

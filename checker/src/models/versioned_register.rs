@@ -38,9 +38,9 @@ pub(crate) const READ: &str = "read";
 pub(crate) const WRITE: &str = "write";
 pub(crate) const CAS: &str = "cas";
 const FUNCTIONS: &[Function] = &[function_names::READ, function_names::WRITE, function_names::CAS];
-/// It found the value, and does not know its version.
+/// The action of an operation that found the value, and does not know its version.
 pub(crate) const READ_VALUE: &str = "read value";
-/// It found another version than this one.
+/// The action of an operation that found another version than this one.
 pub(crate) const DIFFERS: &str = "differs";
 /// A refused compare-and-set that says it saw the very version it expected.
 pub(crate) const NEVER: &str = "never";

@@ -13,7 +13,7 @@ const TRIES_MAX: u32 = 1_000;
 
 /// A priority queue of choices, the deepest first. Every choice comes out once.
 pub(crate) struct Frontier<T> {
-    /// Those that use no operation of unknown outcome, and those that do.
+    /// The choices that use no operation of unknown outcome, and then the choices that do.
     choices: [BinaryHeap<Choice<T>>; 2],
     /// How many steps back the second kind counts for.
     cost: i64,
@@ -37,7 +37,7 @@ impl<T> Frontier<T> {
         }
     }
 
-    /// Of the choices at one depth, the last comes out first.
+    /// Adds a choice. Among the choices at one depth, the last comes out first.
     pub(crate) fn push(&mut self, depth: i64, uses_unknown: bool, choice: T) {
         self.added += 1;
         let depth = depth - self.cost * i64::from(uses_unknown);

@@ -99,7 +99,7 @@ fn contains(all: &[u32], some: &[u32]) -> bool {
 /// A result, which stands for all reads that found it.
 #[derive(Clone, Copy)]
 struct ReadResult<'a> {
-    /// One of them that completed.
+    /// One of those reads that completed.
     index: u32,
     items: &'a [u32],
 }

@@ -16,7 +16,7 @@ use super::sweep::{Operation, Order, Sweep, Violation};
 #[derive(Clone, Copy, Debug)]
 pub(super) enum ListStep {
     Append(u32),
-    /// It found so many items.
+    /// The operation found this many items.
     Read(usize),
 }
 

@@ -33,7 +33,7 @@ impl<S> Operation<S> {
         self.deadline == NEVER
     }
 
-    /// The same operation with another step.
+    /// A copy of this operation with another step.
     pub(super) fn with<T>(&self, step: T) -> Operation<T> {
         Operation {
             index: self.index,

@@ -18,11 +18,11 @@ use super::sweep::{Operation, Order, Sweep, Violation};
 /// What an operation does; true is on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SwitchStep {
-    /// It turned the switch to this.
+    /// The operation turned the switch to this.
     Turn(bool),
-    /// It left the switch like this, whether or not it was so before.
+    /// The operation left the switch like this, whether or not the switch was so before.
     Ensure(bool),
-    /// It saw it like this.
+    /// The operation saw the switch like this.
     Saw(bool),
 }
 

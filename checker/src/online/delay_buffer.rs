@@ -57,7 +57,7 @@ impl DelayBuffer {
         ticket
     }
 
-    /// It ended: what it did, if it says anything, and whether it may still do so.
+    /// Notes the end of an operation: what it did, if it says anything, and whether it may still do so.
     pub(super) fn end(&mut self, ticket: u32, time: Time, class: Option<OpClass>, is_pending: bool) {
         let at = ticket.wrapping_sub(self.gone) as usize;
         let Some(&Held::Open(operation, began)) = self.held.get(at) else {

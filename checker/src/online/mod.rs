@@ -107,7 +107,7 @@ struct End {
 enum Halt {
     /// There is no linearization of what was there until then.
     Violation(End),
-    /// They can't be followed; why, as the end of a sentence that begins with "because".
+    /// The events can't be followed. The text says why, as the end of a sentence that begins with "because".
     NotApplicable(&'static str),
 }
 
@@ -127,7 +127,7 @@ pub struct Violation {
 pub enum Standing {
     /// No violation so far.
     Linearizable,
-    /// It is violated.
+    /// The key is violated.
     Violated(Violation),
     /// Nothing is known from some event on; there is no violation before it.
     Unknown {

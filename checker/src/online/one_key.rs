@@ -12,7 +12,7 @@ use super::{End, GcPolicy, Halt, Incremental, Time};
 use crate::registry::OnlineEngine;
 use crate::specification::{OpClass, Specification};
 
-/// So many events since the last quiet moment are kept, to begin again from there by other means.
+/// How many events since the last quiet moment are kept, to begin again from there by other means.
 const REPLAY_MAX: usize = 4096;
 
 /// What is known of a key.
@@ -40,8 +40,7 @@ enum Engine {
     Stream(Box<Streaming>),
     /// Anything else.
     DelayBuffer(Box<Lagging>),
-    /// It is violated. A write that may turn out not to have happened, though somebody saw it, makes it so even
-    /// earlier.
+    /// The key is violated. A write that may turn out not to have happened, though somebody saw it, makes it so even earlier.
     Violated(Box<OnlineRegister>),
     /// Nothing is to be learned any more.
     Over,

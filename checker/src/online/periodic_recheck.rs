@@ -7,7 +7,7 @@ use crate::checking::check;
 use crate::specification::{Model, Options};
 use crate::verdict::Verdict;
 
-/// So many events are waited for before anything is judged.
+/// How many events are waited for before anything is judged.
 const FIRST: u32 = 256;
 /// A history is judged again when it has grown by one part in so many: all that together costs as much as judging it so
 /// many times when it has ended.

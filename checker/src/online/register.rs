@@ -30,9 +30,9 @@ const NOT_YET: End = End {
 
 /// How an operation ended.
 pub(super) enum Ending {
-    /// It did this. (A refused compare-and-set that says what it saw has read.)
+    /// The operation did this. (A refused compare-and-set that says what it saw has read.)
     Known(OpClass),
-    /// It said nothing.
+    /// The operation said nothing.
     Nothing,
     /// Nobody knows; it may have done this, or still do it.
     Unknown(Option<OpClass>),

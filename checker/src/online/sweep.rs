@@ -10,7 +10,7 @@ use crate::monitor::sweep::{Operation, Order};
 use crate::monitor::sweep_adapter::OnlineSweep;
 use crate::specification::{OpClass, Specification};
 
-/// So many events since the beginning are kept, to begin again by other means.
+/// How many events since the beginning are kept, to begin again by other means.
 const REPLAY_MAX: usize = 4096;
 
 /// A sweep, and what it takes to do without it.

@@ -28,7 +28,7 @@ pub(super) struct Crash {
 pub(super) struct Role {
     /// Whether the step takes effect.
     pub(super) happens: Literal,
-    /// It is an acknowledged write near a crash, which takes effect and is durable only if it has something to change.
+    /// Whether the step is an acknowledged write near a crash, which takes effect and is durable only if it has something to change.
     pub(super) may_idle: bool,
     pub(super) is_crash: bool,
     /// No crash before this slot undoes it.
@@ -40,7 +40,7 @@ pub(super) struct Choices<'a, 'h> {
     pub(super) table: &'a Table<'h>,
     pub(super) solver: Solver,
     pub(super) roles: List<Role>,
-    /// Those that may undo writes, in the order of their steps and of their cuts.
+    /// The crashes that may undo writes, in the order of their steps and of their cuts.
     pub(super) crashes: Vec<Crash>,
     /// Whether a write that bypasses the log survives a crash. It does not until a rule asks.
     kept: FxHashMap<(StepId, StepId), Literal>,

@@ -30,12 +30,12 @@ pub(super) enum Claim<'h> {
     Returned {
         read: OpId,
         entries: Vec<Entry<'h>>,
-        /// It speaks against the first result of the story.
+        /// Whether this result speaks against the first result of the story.
         objects: bool,
     },
     /// The read is in this snapshot.
     InSnapshot { read: OpId, snapshot: OpId },
-    /// Both reads are.
+    /// Both reads are in this snapshot.
     SameSnapshot { reads: [OpId; 2], snapshot: OpId },
     /// The read's snapshot had been taken when `by` ended, and `before` began later.
     TakenBefore { read: OpId, by: OpId, before: OpId },
@@ -70,14 +70,15 @@ pub(super) enum Claim<'h> {
         place: Place<'h>,
         write: OpId,
     },
-    /// The same of a write that had been acknowledged when `later` began.
+    /// The write had been acknowledged when `later` began, and the read lacks it at this place. Nothing after the write can have
+    /// made it so.
     Gap {
         read: OpId,
         place: Place<'h>,
         write: OpId,
         later: OpId,
     },
-    /// It began when `after` had ended, and was acknowledged before the read ended.
+    /// The sync began when `after` had ended, and was acknowledged before the read ended.
     Synced { sync: OpId, after: OpId, read: OpId },
     /// These restarts or reopens came after `after` began, and before the read ended.
     Restarted {
@@ -95,7 +96,7 @@ pub(super) enum Claim<'h> {
     },
     /// Later reads have looked at the place, and none returned this.
     NotSeenAgain { read: OpId, entry: Entry<'h> },
-    /// So many more reads belong to the story.
+    /// The further reads that belong to the story.
     MoreReads(Vec<OpId>),
     /// No order explains the results of the story if these calls are as recorded, whichever other writes took effect.
     NoOrder { calls: Vec<OpId> },

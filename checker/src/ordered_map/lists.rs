@@ -84,7 +84,7 @@ impl<T> Lists<T> {
 }
 
 impl<T: Clone + Default> Lists<T> {
-    /// So many lists, of items that each name theirs.
+    /// Makes `count` lists from items that each come with the number of their list.
     pub(super) fn grouped(count: u32, all: impl Iterator<Item = (u32, T)> + Clone) -> Lists<T> {
         let mut starts = List(vec![0; count as usize + 2]);
         all.clone().for_each(|(list, _)| starts[list + 2] += 1);

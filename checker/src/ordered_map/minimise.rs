@@ -18,7 +18,7 @@ use crate::interruption::{INTERVAL, Interruption};
 
 /// The budget of all searches together, in polls of the caller's stop: about a second.
 const POLLS_MAX: usize = 500;
-/// And the work of so many passes over the history, or a long one could not even be halved.
+/// The searches may also do the work of this many passes over the history, or a long history could not even be halved.
 const PASSES_MAX: usize = 12;
 /// A candidate that needs more counts as one that has an order.
 const LIMITS: Limits = Limits {
@@ -34,7 +34,7 @@ pub(super) struct Core<'h> {
     pub(super) sightings: Vec<(OpId, Place<'h>)>,
     /// The writes and syncs that must have taken effect.
     pub(super) certain: Vec<OpId>,
-    /// If not, the budget ran out first.
+    /// Whether the core is minimal. It is not if the budget ran out first.
     pub(super) is_minimal: bool,
 }
 

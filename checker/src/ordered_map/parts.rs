@@ -7,7 +7,7 @@ use rustc_hash::FxHashSet;
 
 use super::steps::{Action, Change, Durability, MapStep, Observation, Place, SPACES, Span};
 
-/// Those that ever have a value, in ascending order.
+/// The places that ever have a value, in ascending order.
 pub(super) fn places<'h>(steps: &[MapStep<'h>]) -> Vec<Place<'h>> {
     let stored = steps
         .iter()

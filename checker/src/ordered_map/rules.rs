@@ -24,9 +24,9 @@ const NEAR: usize = 64;
 /// them until the draft sets it.
 struct MoreSources {
     flag: Literal,
-    /// Those for which it does not stand.
+    /// The sources that are named one by one, and for which the flag does not stand.
     named: Vec<StepId>,
-    /// So many are named next.
+    /// How many sources are named next.
     count: usize,
 }
 

@@ -66,7 +66,7 @@ struct Variable {
     is_marked: bool,
 }
 
-/// It watches its first two literals.
+/// A clause, which watches its first two literals.
 struct Clause {
     literals: Range<u32>,
     /// The next clause that watches each of them.
@@ -81,7 +81,7 @@ struct Rule {
 
 /// Why there is no draft.
 pub(super) enum Halt {
-    /// That showed at a rule about this node.
+    /// The rules contradict each other, which showed at a rule about this node.
     Contradiction(Node),
     OverLimit,
     Interrupted(InputError),
@@ -149,7 +149,7 @@ impl Solver {
         Literal(id << 1)
     }
 
-    /// It is clear at first, and to set it costs the price.
+    /// Adds a flag. It is clear at first, and setting it costs the price.
     pub(super) fn flag(&mut self, owner: Node, price: u32) -> Literal {
         let is_set = false;
         self.variable(Meaning::Flag { owner, price, is_set })

@@ -130,11 +130,11 @@ pub(super) struct MapStep<'h> {
     pub(super) invoked: u32,
     /// [`NEVER`] if there is none.
     pub(super) deadline: u32,
-    /// If not, its outcome is unknown, and it may never take effect.
+    /// Whether the step certainly takes effect. Otherwise its outcome is unknown, and it may never do so.
     pub(super) is_certain: bool,
-    /// It is a write that may survive a crash which undoes earlier ones.
+    /// Whether the step is a write that may survive a crash which undoes earlier ones.
     pub(super) may_bypass_log: bool,
-    /// It is in a part of a history, and may have changed entries that the part lacks.
+    /// Whether the step is in a part of a history, and may have changed entries that the part lacks.
     pub(super) is_partial: bool,
 }
 

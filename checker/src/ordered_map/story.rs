@@ -16,7 +16,7 @@ use crate::verdict::AnomalyKind as Kind;
 /// At so many places a reason is looked for. Each costs some passes over the steps, so a long history gets fewer.
 const PLACES_MAX: usize = 50;
 const STEPS_TIMES_PLACES_MAX: usize = 200_000;
-/// So many calls of one kind are named.
+/// How many calls of one kind are named.
 const NAMED_MAX: usize = 4;
 
 pub(super) struct Teller<'a, 'h> {

@@ -58,7 +58,7 @@ fn histories() -> u64 {
     partita_skip::histories(HISTORIES)
 }
 
-/// So many kinds of calls are drawn.
+/// How many kinds of calls are drawn.
 const KINDS: u32 = 27;
 
 fn random_call(rng: &mut ChaCha8Rng, kind: u32, number: u64, has_snapshot: bool) -> String {

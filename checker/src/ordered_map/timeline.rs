@@ -36,7 +36,7 @@ impl Time {
         Time((if side == LATER { place + 1 } else { place - 1 }) << 32 | u128::from(node))
     }
 
-    /// It grows towards that side.
+    /// The time as a number that grows towards this side.
     #[inline]
     fn towards(self, side: usize) -> u128 {
         if side == LATER { self.0 } else { !self.0 }

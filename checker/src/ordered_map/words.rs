@@ -8,7 +8,7 @@ use super::steps::{Flaw, SPACES};
 use crate::prose::{Clock, list, list_first, sentence};
 use crate::verdict::Anomaly;
 
-/// So many calls or entries are named in a sentence.
+/// How many calls or entries are named in a sentence.
 const NAMED_MAX: usize = 8;
 /// A longer call is cut short, in characters.
 const CALL_MAX: usize = 120;
@@ -162,7 +162,7 @@ impl Words<'_> {
     }
 }
 
-/// As in `returned 7 for "a"`.
+/// Words for these entries, such as `returned 7 for "a"`.
 fn returned(entries: &[Entry<'_>]) -> String {
     let is_listing = entries.iter().any(|(place, _)| place.0 == SPACES);
     let parts = entries

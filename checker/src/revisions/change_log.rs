@@ -36,7 +36,7 @@ pub(super) struct Change<'h> {
     pub(super) author: Option<OpId>,
     /// The first operation that saw it.
     pub(super) seen_by: Option<OpId>,
-    /// It is an anomaly in itself, so nothing is concluded from it.
+    /// Whether the change is an anomaly in itself, so that nothing is concluded from it.
     pub(super) is_doubtful: bool,
     /// What the key was last known to hold before it, and whether it certainly still did. The replay fills this in.
     pub(super) before: Option<(Content, bool)>,

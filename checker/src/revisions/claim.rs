@@ -49,13 +49,13 @@ pub(super) enum Writer {
     Nobody,
     /// The entry has no value.
     NotKnown,
-    /// It began after the entry's revision.
+    /// The write began after the entry's revision.
     Later(OpId),
-    /// It was refused, or took its other branch.
+    /// The write was refused, or took its other branch.
     Refused(OpId),
-    /// It has this other revision.
+    /// The write has this other revision.
     At(ObservedRevision),
-    /// It is one of fewer writes than the value has revisions.
+    /// The write is one of fewer writes than the value has revisions.
     TooFew(OpId),
     Other(OpId),
 }
@@ -71,7 +71,7 @@ pub(super) enum Said {
         is_version: bool,
         equals: i64,
     },
-    /// It counted so many keys: of this key alone, or of a range that held at least `fewest`.
+    /// The response counted keys: this key alone, or a range that held at least `fewest`.
     Count {
         is_delete: bool,
         count: i64,
@@ -103,7 +103,7 @@ pub(super) enum Malformed {
 /// One violation. An operation that is called `earlier` had ended when `op` began.
 #[derive(Clone, Debug)]
 pub(super) enum Claim {
-    /// It read a revision above that of its own response.
+    /// The operation read a revision above that of its own response.
     ReadAhead {
         op: OpId,
         asked: Revision,
@@ -119,7 +119,7 @@ pub(super) enum Claim {
         op: OpId,
         asked: Revision,
     },
-    /// It was told a lower revision, or made a change at one that is no higher.
+    /// The operation was told a lower revision, or made a change at one that is no higher.
     Behind {
         earlier: ObservedRevision,
         op: OpId,
@@ -143,7 +143,7 @@ pub(super) enum Claim {
         writer: Writer,
         rival: Option<(OpId, Option<Event>)>,
     },
-    /// So many revisions between two are left over by all that may have made one.
+    /// Between two revisions, `count` others are left over by all that may have made one.
     Gap {
         from: Revision,
         after: Option<OpId>,
@@ -266,7 +266,7 @@ pub(super) enum OfWatch {
         change: Event,
         part: OpId,
     },
-    /// It was cancelled for a compaction that keeps all it still wanted.
+    /// The watch was cancelled for a compaction that keeps all it still wanted.
     Cancelled {
         compaction: Revision,
         wanted: Revision,
@@ -278,7 +278,7 @@ pub(super) enum OfWatch {
         modified: Option<Revision>,
         before: Option<Event>,
     },
-    /// It never got `first`, nor so many more up to a revision. The poll brought an event or a notification of revision `next`.
+    /// The watch never got `first`, nor so many more up to a revision. The poll brought an event or a notification of revision `next`.
     Hole {
         first: Event,
         more: (u64, Revision),
@@ -286,7 +286,7 @@ pub(super) enum OfWatch {
         is_event: bool,
         compaction: Option<Compaction>,
     },
-    /// It never got an event for `write`, but got `revision`, whose write began after that had ended.
+    /// The watch never got an event for `write`, but got `revision`, whose write began after that had ended.
     UnseenWrite {
         write: OpId,
         key: Key,

@@ -17,7 +17,7 @@ struct Stream {
     requests: usize,
     /// The notifications for the whole stream.
     notifications: Vec<Arrival>,
-    /// The last of them that is lower than the one before it, or 0.
+    /// The last of the notifications that is lower than the one before it, or 0.
     went_back: usize,
 }
 

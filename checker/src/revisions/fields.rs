@@ -31,7 +31,7 @@ pub(super) fn integer(of: &Value, name: &str) -> Parsed<Option<i64>> {
     })
 }
 
-/// It leaves room to count on without overflow.
+/// The greatest revision that is accepted. It leaves room to count on without overflow.
 const REVISION_MAX: i64 = i64::MAX - 4;
 
 /// A revision in a result.

@@ -325,7 +325,8 @@ impl Watch<'_> {
         self.selection.keys().contains(&key) && passes(self.filter, is_delete)
     }
 
-    /// It is owed every change up to its last event or progress notification. It need not have caught up beyond.
+    /// The revisions of which the watch is owed every change: up to its last event or progress notification. It need not have
+    /// caught up beyond.
     pub(super) fn owed(&self) -> Option<RangeInclusive<Revision>> {
         Some(self.start()?..=self.arrivals.iter().map(|it| it.revision).max()?)
     }

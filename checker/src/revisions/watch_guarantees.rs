@@ -50,7 +50,7 @@ impl<'a> ExpectedEvents<'a> {
         }
     }
 
-    /// Those that a watch asked for in these revisions, in order.
+    /// The changes that a watch asked for in these revisions, in order.
     pub(super) fn to(&self, watch: &Watch<'_>, revisions: RangeInclusive<Revision>) -> Vec<ChangeId> {
         let within = |all: &[(Revision, ChangeId)]| {
             let first = all.partition_point(|it| it.0 < *revisions.start());

@@ -17,7 +17,7 @@ const DELETES_MAX: usize = 256;
 /// An acknowledged change that did not return its revision, and that nobody saw.
 pub(super) struct Unseen<'a> {
     pub(super) request: &'a Request,
-    /// It changed at least one of these.
+    /// The request changed at least one of these keys.
     pub(super) keys: Range<Key>,
     pub(super) is_delete: bool,
 }

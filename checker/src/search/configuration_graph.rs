@@ -34,7 +34,7 @@ use super::transition_cache::Transitions;
 pub(crate) enum Choice<M> {
     /// The operation took effect.
     Taken(Configuration<M>),
-    /// It can't, or it need not be tried.
+    /// The operation can't take effect, or need not be tried.
     Barred,
     /// There are no further choices.
     NoMore,

@@ -110,7 +110,7 @@ pub(crate) struct Antichain(u32);
 
 /// There is no usage in it yet.
 const EMPTY: u32 = u32::MAX;
-/// It has several, and the other bits are an index into [`Antichains::several`].
+/// This bit marks an antichain with several usages. The other bits are then an index into [`Antichains::several`].
 const SEVERAL: u32 = 1 << 31;
 
 impl Default for Antichain {

@@ -129,7 +129,7 @@ impl End {
         self.open[from..to].iter().map(|&i| &self.operations[i as usize])
     }
 
-    /// Those that may be the next to take effect and have not.
+    /// The unused operations that may be the next to take effect.
     fn next(&self, used: Used) -> impl Iterator<Item = &Operation> {
         self.open(used).filter(move |operation| !used.has(operation))
     }

@@ -12,7 +12,7 @@ use crate::subhistory::Classes;
 
 /// No such step.
 const IMPOSSIBLE: u32 = u32::MAX;
-/// Not asked yet.
+/// The mark for a step that was not asked for yet.
 const UNKNOWN: u32 = u32::MAX - 1;
 /// With no more classes than this, a state has a row of all its transitions.
 const ROW_MAX: usize = 64;

@@ -11,7 +11,7 @@ use super::timeline::Timeline;
 use super::{FIRST_ROUND, Objects, Op, PER_OPERATION, unique_registers};
 use crate::search::Budget;
 
-/// So many moves of the local search take about as long as one configuration of the depth-first search.
+/// How many moves of the local search take about as long as one configuration of the depth-first search.
 const MOVES_A_CONFIGURATION: u64 = 8;
 
 /// The operations of each group, in the order of their invocations.
@@ -31,7 +31,7 @@ pub(super) fn split(objects: &Objects<'_>) -> Vec<Vec<Op>> {
 /// What a round found.
 pub(super) enum Progress<'a> {
     Order(Vec<OpId>),
-    /// These operations have no order; and some of them that may be enough.
+    /// The operations that have no order, and some of them that may be enough to show it.
     Violation(&'a [Op], Vec<OpId>),
     NeedsTime,
     NeedsMemory,

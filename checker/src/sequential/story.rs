@@ -14,11 +14,11 @@ const STUCK_MAX: usize = 3;
 
 /// All that a story claims.
 pub(super) struct Story {
-    /// These have no order that keeps each client's own.
+    /// The operations that have no order which keeps each client's own.
     pub(super) core: Vec<Op>,
-    /// Those that are shown. It makes no difference where the others go.
+    /// The operations that are shown. It makes no difference where the others go.
     pub(super) listed: Vec<Op>,
-    /// They have none even if the clients' orders are ignored.
+    /// Whether the core has no order even if the clients' orders are ignored.
     pub(super) is_impossible: bool,
     /// The longest beginning of an order that was found, as indices into `core`.
     pub(super) longest: Option<Vec<usize>>,

@@ -56,7 +56,7 @@ struct Point {
 
 pub(super) struct Timeline<'a> {
     ops: &'a [Op],
-    /// One for each operation, and then one for each key.
+    /// A point for each operation, and then a point for each key.
     points: Vec<Point>,
     /// Has all that are wrong.
     queue: VecDeque<u32>,

@@ -11,7 +11,7 @@ use crate::monitor::register::INITIAL;
 /// What an operation found, at best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
-    /// It required nothing, or something that may have been there.
+    /// The operation required nothing, or something that may have been there.
     Possible,
     /// Nothing can have left the value before the operation returned.
     Nowhere,

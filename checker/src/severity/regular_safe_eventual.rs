@@ -12,7 +12,7 @@ pub(super) fn regular(register: &RegisterHistory<'_>, origins: &[Origin]) -> Hol
     first_wrong(register, origins, |_| true)
 }
 
-/// The same, for operations that overlap no other write.
+/// Checks the condition of [`regular`] only for operations that overlap no other write.
 pub(super) fn safe(register: &RegisterHistory<'_>, origins: &[Origin]) -> Holds {
     let mutators = || register.ops.iter().filter(|op| op.step.produces().is_some());
     let mut begins: Vec<u32> = mutators().map(|op| op.invoked).collect();

@@ -14,7 +14,7 @@ pub(super) struct SessionEvent {
 /// Where a value was written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Source {
-    /// It was there before all clients.
+    /// The value was there before all clients.
     Initial,
     /// By a client's completed write, after so many completed ones of it.
     Completed { session: u32, index: u32 },
@@ -96,7 +96,7 @@ pub(super) struct SessionViolation {
     pub(super) value: u32,
     /// The earlier operation of the same client that it contradicts; [`NONE`] if there is no such.
     pub(super) earlier: u32,
-    /// Others that show why.
+    /// The other operations that show why.
     pub(super) others: Vec<u32>,
 }
 

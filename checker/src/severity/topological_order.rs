@@ -16,7 +16,7 @@ pub(super) enum Walk<B> {
     Stuck {
         /// For each operation, how many of those that it waits for are left.
         open: Vec<u8>,
-        /// The first that is left.
+        /// The first operation that is left.
         first: u32,
     },
 }

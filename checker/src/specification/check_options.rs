@@ -10,11 +10,10 @@ use partita_transactions::Level;
 /// The meaning of `fail` for an operation with a precondition, such as a compare-and-set.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum FailMeaning {
-    /// It did not happen, and nothing else is known (as in Knossos).
+    /// The operation did not happen, and nothing else is known (as in Knossos).
     #[default]
     Dropped,
-    /// It also proves that the precondition did not hold at some moment while it ran (as in Porcupine's etcd
-    /// model).
+    /// The failure also proves that the precondition did not hold at some moment while it ran (as in Porcupine's etcd model).
     Observed,
 }
 
@@ -24,7 +23,7 @@ pub enum NilReads {
     /// The value was null.
     #[default]
     Exact,
-    /// It proves nothing (as in Knossos, where null means "unknown").
+    /// The read proves nothing (as in Knossos, where null means "unknown").
     Any,
 }
 
@@ -42,7 +41,7 @@ pub enum InitialState {
 }
 
 impl InitialState {
-    /// It is known that no key held anything, as in a test that makes its own keys.
+    /// Every key is known to have been empty, as in a test that makes its own keys.
     pub fn nothing() -> InitialState {
         InitialState::Each(BTreeMap::new())
     }
@@ -71,7 +70,7 @@ pub struct Options {
     pub fail: FailMeaning,
     /// The meaning of a read of null.
     pub nil_reads: NilReads,
-    /// So long after an `acquire` of a `fenced-lock` began, its holder may lose the lock.
+    /// How long after an `acquire` of a `fenced-lock` began its holder may lose the lock.
     pub lease: Option<Duration>,
     /// Whether a bank allows negative balances.
     pub overdraft: bool,
@@ -123,7 +122,7 @@ impl Options {
         }
     }
 
-    /// The same, but for how objects start.
+    /// A copy of these options in which every object starts with this value.
     pub(crate) fn starting_as(&self, initial: Value) -> Options {
         Options {
             initial,
@@ -141,7 +140,7 @@ impl Options {
         all
     }
 
-    /// Those that the user can choose, which hold at any level of consistency.
+    /// The assumptions that the user can choose, in words. They hold at any level of consistency.
     pub(crate) fn chosen_assumptions(&self) -> Vec<String> {
         let initial = match (&self.before, &self.initial) {
             (InitialState::Any, _) => {

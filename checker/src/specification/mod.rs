@@ -80,18 +80,18 @@ impl ClassifiedOp<'_> {
 /// How an operation reads and writes an object that holds a single value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Access<'a> {
-    /// It found this value, and left it there.
+    /// The operation found this value, and left it there.
     Read(&'a Value),
-    /// It put this value there, whatever was there before.
+    /// The operation put this value there, whatever was there before.
     Write(&'a Value),
-    /// It replaced one value by another.
+    /// The operation replaced one value by another.
     Swap {
         /// The value it found.
         from: &'a Value,
         /// The value it left, which is another one.
         to: &'a Value,
     },
-    /// It found some other value than this one.
+    /// The operation found some other value than this one.
     Differs(&'a Value),
     /// Its outcome contradicts itself.
     Never,

@@ -65,7 +65,7 @@ pub struct Failed {
 #[derive(Default)]
 pub struct TestCases {
     pub tally: Tally,
-    /// Those that shrank come first.
+    /// The test cases that failed. The ones that shrank come first.
     pub failed: Vec<Failed>,
     /// How many have a record.
     recorded: u64,

@@ -12,7 +12,7 @@ use crate::specification::{FailMeaning, Specification};
 #[derive(Clone, Copy)]
 pub(super) struct Speech {
     pub(super) model: &'static str,
-    /// Those named twice are asked twice as often.
+    /// The functions that clients call. A function that is named twice is called twice as often.
     pub(super) functions: &'static [&'static str],
     pub(super) initial: fn(&mut ChaCha8Rng) -> Value,
     pub(super) input: fn(&mut ChaCha8Rng, &str) -> Value,

@@ -41,7 +41,7 @@ pub(super) fn is_linearizable(object: &Object<'_>, entries: &[subhistory::Entry]
 /// The orders of so many operations are within the oracle's limit, whatever they do.
 const FEW: usize = 9;
 
-/// The same, or none of so many appends at once that their orders can't be tried one by one.
+/// Whether the entries are linearizable, or `None` if so many appends overlap that their orders can't be tried one by one.
 fn is_linearizable_if_few(object: &Object<'_>, entries: &[subhistory::Entry]) -> Option<bool> {
     let answer = oracle_of(object, entries).is_linearizable();
     assert!(answer.is_some() || entries.len() > FEW, "few enough");
@@ -295,8 +295,8 @@ fn written_out(events: &[(u64, EventType, &str, Value)]) -> History {
     History::from_events(events).unwrap()
 }
 
-/// Of equal operations those that end first are used up first and the crashed ones last, but not instead of each other:
-/// both may be needed while both are open.
+/// Among equal operations, those that end first are used up first and the crashed ones last. But neither replaces the other: both
+/// may be needed while both are open.
 #[test]
 fn an_open_operation_that_was_used_does_not_stand_for_another() {
     use EventType::{Invoke, Ok as Done};

@@ -106,7 +106,7 @@ pub(super) fn compare(
     }
 }
 
-/// The same, with each two neighbouring events at one position: intervals are closed.
+/// Checks a monitor on a history in which each two neighbouring events share a position. Intervals are closed.
 fn with_ties(object: &Object<'_>, monitor: &dyn monitor::Monitor) -> Result<(), String> {
     let tied: Vec<Entry> = object
         .entries

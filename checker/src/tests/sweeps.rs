@@ -93,7 +93,7 @@ fn blames_the_right_ones(object: &Object<'_>, seed: u64) {
     }
 }
 
-/// The same during a run: the same verdict, at the same return.
+/// Checks that a sweep which follows a run gives the same verdict as afterwards, at the same return.
 fn streamed(object: &Object<'_>, model: &Model, options: &Options) {
     let OnlineEngine::Sweep(make) = super::registration(object.specification).online else {
         return;
@@ -259,7 +259,7 @@ fn sets_are_judged_as_by_the_oracle() {
     fuzz(&SET, 0, 0);
 }
 
-/// Of one operation in `unknown`, what it did is not told.
+/// One operation in `unknown` does not tell what it did.
 fn some_known(
     unknown: u32,
     rng: &mut ChaCha8Rng,

@@ -20,7 +20,7 @@ pub enum AnomalyFamily {
     SkippedEvent,
     /// A progress notification is out of order with the events of its watch.
     MisplacedProgress,
-    /// Each of these breaks a guarantee of its own, and is like no other.
+    /// Each kind in this family breaks a guarantee of its own, and is like no other.
     Alone,
 }
 

@@ -250,18 +250,18 @@ pub struct Edge {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum EdgeKind {
-    /// It ended before the other began.
+    /// The one operation ended before the other began.
     #[default]
     RealTime,
     /// The other found the value that it left.
     ReadsFrom,
     /// The value that it found or left was there before that of the other.
     VersionOrder,
-    /// The other, a transaction, overwrote what it wrote.
+    /// The later transaction overwrote what the earlier one wrote.
     WriteWrite,
-    /// The other, a transaction, read what it wrote.
+    /// The later transaction read what the earlier one wrote.
     WriteRead,
-    /// The other, a transaction, overwrote what it read.
+    /// The later transaction overwrote what the earlier one read.
     ReadWrite,
     /// One client did both, in that order.
     Process,

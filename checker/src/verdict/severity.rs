@@ -47,7 +47,7 @@ pub enum Extent {
     AtLeast(u64),
     /// No amount would make the history linearizable; the reason is a clause.
     Boundless(String),
-    /// Not determined; the reason is a clause.
+    /// The size was not determined. The reason is a clause.
     NotKnown(String),
 }
 
@@ -121,16 +121,16 @@ impl Serialize for Level {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Holds {
-    /// It certainly holds.
+    /// The guarantee certainly holds.
     Yes,
-    /// It certainly does not.
+    /// The guarantee certainly does not hold.
     No {
         /// The operations that show it.
         operations: Vec<OpId>,
         /// How, in words.
         why: String,
     },
-    /// Not determined.
+    /// Whether the guarantee holds was not determined.
     NotKnown {
         /// Why not.
         why: String,
@@ -174,7 +174,7 @@ pub enum Consistency {
 }
 
 impl Consistency {
-    /// Those that speak of one key, in the order in which they are shown.
+    /// The levels that speak of one key, in the order in which they are shown.
     pub const OF_A_KEY: [Consistency; 10] = [
         Consistency::Regular,
         Consistency::Safe,

@@ -6,7 +6,7 @@ use anyhow::{Context, bail, ensure};
 use partita_checker::{InitialState, Model, Options, interpret};
 use partita_history::{History, Value};
 
-/// These models know of no state before the first operation.
+/// The models that know of no state before the first operation.
 const WITHOUT_INITIAL_STATE: [&str; 4] = ["kafka-log", "revisions", "watch", "echo"];
 
 /// What `--initial` says.

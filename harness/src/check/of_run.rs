@@ -13,7 +13,7 @@ use crate::judge::history::Checkers;
 /// The results of all checks of a file or a run.
 #[derive(Default)]
 pub(super) struct Results {
-    /// That of the model comes first.
+    /// The result of each check. The model's result comes first.
     pub(super) checks: Vec<Analysis>,
     /// The target of the run, if it is one.
     pub(super) target: String,

@@ -98,7 +98,7 @@ macro_rules! schema {
     };
 }
 
-/// They keep to draft 4, which is the one that Taplo supports.
+/// The JSON Schemas. They keep to draft 4, which is the one that Taplo supports.
 static SCHEMAS: [Template; 4] = [
     schema!("definition.schema.json"),
     schema!("schedule.schema.json"),

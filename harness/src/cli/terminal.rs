@@ -176,7 +176,7 @@ pub(super) fn add_to_step_summary(markdown: impl FnOnce() -> String) -> io::Resu
     file.write_all(markdown().as_bytes())
 }
 
-/// As much of a foreign text as can be read in one line.
+/// Shortens a foreign text to as much as can be read in one line.
 #[cfg(target_os = "linux")]
 pub(super) fn excerpt(text: &str) -> String {
     const CHARS_MAX: usize = 300;

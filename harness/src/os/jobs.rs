@@ -132,7 +132,8 @@ pub(crate) fn keep_to_processor(job: usize, jobs: Option<NonZeroUsize>) {
     }
 }
 
-/// The same for any number of jobs, counted from the processor that the kernel has given the thread which starts them.
+/// Returns a function that keeps a job's thread to a processor, for any number of jobs. The processors are counted from the one
+/// that the kernel has given the thread which starts the jobs.
 #[cfg(target_os = "linux")]
 pub(crate) fn own_processors() -> impl Fn(usize) + Sync {
     let (all, present) = (processors(), nix::sched::sched_getcpu().ok());
@@ -140,7 +141,7 @@ pub(crate) fn own_processors() -> impl Fn(usize) + Sync {
     move |job| keep_to(&all, first + job)
 }
 
-/// Those that this process may use.
+/// The processors that this process may use.
 #[cfg(target_os = "linux")]
 fn processors() -> Vec<usize> {
     let allowed = nix::sched::sched_getaffinity(nix::unistd::Pid::this());

@@ -75,7 +75,7 @@ pub(crate) fn quoted(word: &str) -> String {
     quoter.quote(word).expect("only NUL is ever refused").into_owned()
 }
 
-/// The same for a path.
+/// Quotes a path for a shell, if necessary.
 pub(crate) fn quoted_path(path: &Path) -> String {
     quoted(&path.display().to_string())
 }

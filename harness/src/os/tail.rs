@@ -3,7 +3,7 @@
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 
-/// So many lines are read at once, so that other work gets a turn.
+/// How many lines are read at once, so that other work gets a turn.
 const LINES_AT_ONCE: usize = 200;
 
 pub(crate) struct Tail {

@@ -8,22 +8,22 @@ use partita_nemesis::fault::{self, Failpoint, Fault};
 /// The set of faults that asks for them.
 pub(crate) const SET: &str = "failpoints";
 
-/// One of so many last crashes is the likely cause of a violation. They keep their whole time to wait, and are tried alone.
+/// How many of the last crashes are suspected of causing a violation. They keep their whole time to wait, and are tried alone.
 pub(crate) const SUSPECTS: usize = 3;
 
-/// These settings with this failpoint.
+/// A copy of the settings with this failpoint.
 pub(crate) fn with(settings: &Settings, failpoint: String) -> Settings {
     with_word(settings, Failpoint::SETTING, failpoint)
 }
 
-/// These settings with another value for one.
+/// A copy of the settings with another value for one name.
 pub(crate) fn with_word(settings: &Settings, name: &str, word: String) -> Settings {
     let others = settings.iter().filter(|it| it.0 != name);
     let others = others.map(|(name, value)| (name, value.clone()));
     others.chain([(name, Value::Text(word))]).collect()
 }
 
-/// Those of these settings whose names are to be kept.
+/// A copy of the settings with only the names that `keeps` accepts.
 pub(crate) fn only(settings: &Settings, keeps: impl Fn(&str) -> bool) -> Settings {
     let kept = settings.iter().filter(|(name, _)| keeps(name));
     kept.map(|(name, value)| (name, value.clone())).collect()

@@ -4,7 +4,7 @@ use anyhow::bail;
 use partita_nemesis::fault::Fault;
 use partita_targets::Role;
 
-/// Those of the shapes that can be aimed at the role, each with the role.
+/// The shapes that can be aimed at the role, each with the role added.
 ///
 /// # Errors
 /// When there is no such role, or no such shape.

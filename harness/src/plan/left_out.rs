@@ -14,7 +14,7 @@ pub(crate) enum LeftOut {
     Unpromised,
     /// The default set has no crashes for nodes that need not be durable.
     NotDurable,
-    /// It may find no connection, and would then make the run not exercised.
+    /// The fault may find no connection, and would then make the run not exercised.
     MayMiss,
     /// The target gets it only by name.
     Unnamed,

@@ -131,7 +131,7 @@ pub(crate) struct Plan {
     pub(crate) operation_timeout_ms: u64,
     pub(crate) seed: u64,
     pub(crate) target: &'static dyn Target,
-    /// The same with the variables of a node's second start, its third, and so on. After the last comes the first again.
+    /// The target with the variables of a node's second start, its third, and so on. After the last comes the first again.
     pub(crate) later_targets: Vec<&'static dyn Target>,
     pub(crate) workload: &'static dyn Workload,
     /// The checks of the history at the level asked for: the workload's model, and then its extra checks.
@@ -245,7 +245,7 @@ impl Plan {
         }
     }
 
-    /// The same plan without a schedule, which draws its faults as it goes.
+    /// A copy of this plan that has no schedule, and draws its faults as it goes.
     pub(crate) fn guided(&self) -> anyhow::Result<Plan> {
         let mut plan = self.varied(|request| {
             (request.nemesis, request.schedule, request.faults) = Default::default();
@@ -260,7 +260,7 @@ impl Plan {
         Ok(plan)
     }
 
-    /// The same plan with the faults that its seed draws.
+    /// A copy of this plan with the faults that its seed draws.
     fn redrawn(&self) -> anyhow::Result<Plan> {
         self.clone().settle()?.draw(ON_THIS_MACHINE)
     }
@@ -497,7 +497,8 @@ impl Plan {
         parameters
     }
 
-    /// The same for a cluster with so many Raft groups. With three keys for each, a run misses one group in twenty.
+    /// The parameters of the generator for a cluster with this many Raft groups. With three keys for each, a run misses one group
+    /// in twenty.
     pub(crate) fn parameters_for(&self, groups: usize) -> partita_workloads::Parameters {
         let mut parameters = self.parameters();
         if groups > 1 && self.workload.settings().contains(&partita_workloads::KEY_COUNT) {

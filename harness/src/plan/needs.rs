@@ -58,7 +58,8 @@ impl Plan {
             || Some(f) == read
     }
 
-    /// The same workload without one function, and that function: `plain-register` has no `cas`, nor `create`, which is a `cas` from nothing.
+    /// The name of the workload that lacks one function of this plan's workload, and that function. For example, `plain-register`
+    /// has no `cas`, nor `create`, which is a `cas` from nothing.
     fn plainer_workload(&self) -> Option<(&'static str, &'static str)> {
         let name = match partita_workloads::cold_keys::fit(self.workload) {
             true => self.workload.object(),

@@ -16,9 +16,9 @@ pub(crate) enum Placement {
         /// The agent of each node. A process that only starts runs has none.
         agents: Vec<Host>,
     },
-    /// They already run, in these containers.
+    /// The nodes already run, in these containers.
     Containers(Vec<(String, Name)>),
-    /// They already run, and only the addresses for their clients are known.
+    /// The nodes already run, and only the addresses for their clients are known.
     Addresses(Vec<(String, SocketAddr)>),
 }
 

@@ -6,7 +6,7 @@ use partita_targets::Target;
 
 use super::Plan;
 
-/// Their values are unique, and their clients don't rely on what they were told before a restore.
+/// The workloads whose values are unique, and whose clients don't rely on what they were told before a restore.
 const REWOUND_WORKLOADS: [&str; 3] = ["register", "plain-register", "list-append"];
 
 pub(crate) fn rewinds(fault: &dyn Fault) -> bool {

@@ -61,7 +61,7 @@ pub(super) struct Defaults {
     pub(super) nemesis_interval_ms: Option<u64>,
     /// Only the target's. Without one, the option is [`Unset`].
     pub(super) time_limit_ms: Option<u64>,
-    /// Likewise.
+    /// Only the target's rate. Without one, the option is [`Unset`].
     pub(super) rate: Option<f64>,
 }
 

@@ -37,7 +37,7 @@ impl DrawnByTestCases {
 }
 
 impl Plan {
-    /// The same plan with the options of one test case.
+    /// A copy of this plan with the options of one test case.
     ///
     /// # Errors
     /// When a variable is not known.

@@ -30,7 +30,7 @@ pub(crate) const BIT_ROT: &str = "bit-rot";
     expecting = "a step is a call, as in 'put(\"a\", 1)', or a fault, as in { fault = \"kill\" }"
 )]
 pub(crate) enum TestCaseStep {
-    /// As in `put("a", 1)`.
+    /// A call, such as `put("a", 1)`.
     Call(String),
     Fault(FaultStep),
 }
@@ -151,7 +151,7 @@ pub(crate) fn is_crash(fault: &dyn Fault) -> bool {
 }
 
 impl Plan {
-    /// Those of these faults that belong in a schedule: none, if faults are the steps of test cases.
+    /// The faults that belong in a schedule: all of these, or none if faults are the steps of test cases.
     pub(crate) fn without_steps<Faults: Default>(&self, faults: Faults) -> Faults {
         if self.has_test_cases() || self.is_sql() {
             Faults::default()

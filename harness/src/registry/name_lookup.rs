@@ -92,7 +92,7 @@ pub(crate) fn workload(name: &str) -> anyhow::Result<&'static dyn Workload> {
         .with_context(|| unknown("workload", name, names()))
 }
 
-/// The same, or for a path the workload of that script, which this runs.
+/// The workload of this name or alias. For a path, it runs that script and returns its workload.
 pub(crate) fn workload_or_script(name: &str) -> anyhow::Result<&'static dyn Workload> {
     if !script::is_path(name) {
         return workload(name).map_err(|error| with_hint(error, name));
@@ -141,7 +141,7 @@ pub(crate) fn model(name: &str) -> anyhow::Result<&'static Model> {
     Model::by_name(name).with_context(|| unknown("model", name, names()))
 }
 
-/// The same, or for a path the model and the check of that script, which this runs.
+/// The model or check of this name. For a path, it runs that script and returns its model and check.
 pub(crate) fn model_or_script(name: &str) -> anyhow::Result<&'static Model> {
     if !script::is_path(name) {
         return model(name).map_err(|error| with_hint(error, name));

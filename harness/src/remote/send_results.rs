@@ -83,7 +83,7 @@ pub(crate) fn main(Arguments { directory }: &Arguments) -> anyhow::Result<()> {
     }
 }
 
-/// Another thread sends, so that this one notices at once when the controller or the shard is gone.
+/// Sends the directory from another thread, so that this thread notices at once when the controller or the shard is gone.
 fn send_while_connected(
     controller: &Controller,
     stream: Stream,

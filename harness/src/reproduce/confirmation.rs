@@ -27,7 +27,7 @@ use crate::triage::known::{self, Suppression};
 
 /// One kind of further run.
 pub(crate) struct Repeat {
-    /// That of its phase, and of the fact that says what it has shown.
+    /// The name of the repeat's phase, and of the fact that says what the repeat has shown.
     pub(crate) name: &'static str,
     /// What the user is told meanwhile.
     pub(crate) doing: &'static str,
@@ -186,7 +186,7 @@ impl Confirmation<'_> {
         Ok(Confirmed { summary, control })
     }
 
-    /// The same for a run that has ended. Its verdict and its report are written again.
+    /// Makes the `wanted` repeats of a run that has ended, and writes its verdict and its report again.
     pub(crate) fn make_later(
         &self,
         wanted: impl Fn(&Repeat) -> bool,

@@ -24,7 +24,7 @@ use partita_stored_run::node_directory;
 pub(crate) const FACT: &str = "second run";
 /// The fact that says what the same faults have done to servers in real time.
 pub(crate) const REAL_TIME: &str = "in real time";
-/// Both, in the order in which they are shown.
+/// Both facts, in the order in which they are shown.
 pub(crate) const FACTS: [&str; 2] = [FACT, REAL_TIME];
 /// Where that run is kept if it has failed.
 const REAL_FOLDER: &str = "real-time";

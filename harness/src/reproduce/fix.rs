@@ -20,7 +20,7 @@ use crate::run::virtual_time::environment::Environment;
 
 /// How many seeds are tried unless the user says so, in real and in virtual time.
 const SEEDS: [u64; 2] = [10, 20];
-/// So many failures are answer enough.
+/// How many failures are enough for an answer.
 const FAILURES_MAX: u64 = 2;
 
 /// The programs and scripts of a run that now have other contents.
@@ -50,7 +50,7 @@ pub(crate) struct Fix {
     /// The runs in which all of them came, and that were judged.
     pub(crate) reached: u64,
     pub(crate) failed: u64,
-    /// The same for the old programs, if shrinking has counted it.
+    /// How many runs of the old programs were made and failed, if shrinking has counted them.
     #[serde(skip)]
     pub(crate) before: Option<Tally>,
     #[serde(skip)]

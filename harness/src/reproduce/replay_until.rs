@@ -22,7 +22,7 @@ const NEAR_US: i64 = 2_000_000;
 /// The most lines from each log, and of each other kind, so that none crowds out the others. The files have all.
 const EACH_MAX: usize = 8;
 const MESSAGES_MAX: usize = 60;
-/// So many characters of a value or an error are shown.
+/// How many characters of a value or an error are shown.
 const VALUE_MAX: usize = 100;
 
 /// A replay that was stopped.

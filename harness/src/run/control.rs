@@ -41,7 +41,7 @@ const FAULT_MS: u64 = 500;
 pub(crate) struct Trial {
     /// Its name and its shapes, of which the first possible one is used.
     fault: Option<(&'static str, &'static [&'static str])>,
-    /// It follows "with one client and".
+    /// The words that follow "with one client and".
     pub(crate) what: &'static str,
     /// The part of the definition that it tries.
     tries: &'static str,
@@ -104,7 +104,7 @@ pub(crate) enum Ending {
     Failed(Failed),
     /// Its nodes did not start, for this reason.
     NoStart(String),
-    /// It has shown nothing, for this reason.
+    /// The trial has shown nothing, for this reason.
     Open(String),
 }
 
@@ -367,7 +367,7 @@ fn reads(history: &History) -> Option<bool> {
 }
 
 impl Failed {
-    /// It follows "it fails".
+    /// The words that follow "it fails".
     pub(crate) fn suspects(&self) -> String {
         let Trial { what, tries, .. } = self.trial;
         if self.is_lag {

@@ -186,7 +186,7 @@ impl Progress {
 
     /// Shows the time of the run (in nanoseconds) and the counts, again and again.
     pub(crate) async fn show(&self, counts: impl Fn() -> (u64, Counts)) {
-        /// The same with and without a terminal, since in virtual time each timer is a part of the run.
+        /// The period is the same with and without a terminal, since in virtual time each timer is a part of the run.
         const PERIOD: Duration = Duration::from_millis(250);
         /// Without a terminal, each time takes a line.
         const TICKS_FOR_A_LINE: u64 = 20;

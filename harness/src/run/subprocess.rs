@@ -132,7 +132,7 @@ pub(crate) fn partita() -> anyhow::Result<Command> {
     Ok(ours(command, &[]))
 }
 
-/// That of the run which this process repeats. Its own variables can't be changed safely.
+/// The environment of the run that this process repeats. The process's own variables can't be changed safely.
 static RECORDED: OnceLock<Environment> = OnceLock::new();
 
 /// Gives all later children the search paths that a run has recorded, if it has.

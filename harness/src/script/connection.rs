@@ -27,7 +27,7 @@ pub(super) const ANSWER_LIMIT: Duration = Duration::from_secs(10);
 const LAST_WORDS: Duration = Duration::from_millis(500);
 const POLL_MS: u16 = 50;
 const LINE_BYTES_MAX: usize = 256 << 20;
-/// So many lines of standard error are passed on, of all scripts together; and so many are kept for an error.
+/// How many lines of standard error are passed on, for all scripts together, and how many are kept for an error.
 const FORWARDED_MAX: usize = 200;
 const KEPT_MAX: usize = 400;
 /// How much of a line is quoted.

@@ -96,7 +96,7 @@ impl Drop for Process {
     }
 }
 
-/// That of the virtual environment which this program is installed in, or else that of the search path.
+/// The Python of the virtual environment in which this program is installed, or else the one on the search path.
 fn python() -> PathBuf {
     let beside = std::env::current_exe().map(|own| own.with_file_name("python3"));
     let is_of_environment = |python: &PathBuf| {

@@ -37,7 +37,7 @@ pub(crate) fn is_path(name: &str) -> bool {
 
 static LOADED: Mutex<BTreeMap<PathBuf, &'static Script>> = Mutex::new(BTreeMap::new());
 
-/// The same model. If it is a script's, its check is told what the cluster got before each key.
+/// Returns the model. If it is a script's, its check is told the prefix that the cluster got before each key.
 pub(crate) fn with_key_prefix(model: &'static Model, prefix: &str) -> &'static Model {
     let loaded = LOADED.lock().unwrap_or_else(PoisonError::into_inner);
     let is_its = |script: &Script| script.as_model.get().is_some_and(|it| std::ptr::eq(*it, model));

@@ -13,13 +13,13 @@ pub(crate) enum Ending {
     Violated,
     /// All its violations are suppressed.
     Known,
-    /// It may have had a violation.
+    /// The try may have had a violation.
     Unjudged,
-    /// It did too little for a pass.
+    /// The try did too little for a pass.
     TooLittle,
-    /// It could not be run.
+    /// The try could not be run.
     Broke(anyhow::Error),
-    /// It was ended early, and says nothing.
+    /// The try was ended early, and says nothing.
     CutShort,
 }
 
@@ -56,7 +56,7 @@ pub(crate) struct Summary {
     pub(crate) tally: Tally,
     /// What a try is called.
     pub(crate) noun: &'static str,
-    /// It follows the number of tries, in brackets.
+    /// The words that follow the number of tries, in brackets.
     pub(crate) aside: Option<String>,
     /// The first try that had a violation, or else the first that can't be judged.
     pub(crate) first: Option<String>,

@@ -31,7 +31,7 @@ pub(crate) fn painted(text: &str) -> String {
     inert(text, true)
 }
 
-/// The same as [`plain`], on one line.
+/// Like [`plain`], but keeps the text on one line.
 pub(crate) fn line(text: &str) -> String {
     plain(&printable(text))
 }

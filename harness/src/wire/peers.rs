@@ -8,7 +8,7 @@ pub(crate) use super::http::starts as begins_http;
 use super::{RECORDED, Reader, Unread, etcd, http, one_line, shorten, transport};
 
 const TEXT_MAX: usize = 400;
-/// So many bytes may wait for the rest of their message.
+/// How many bytes may wait for the rest of their message.
 const PENDING_MAX: usize = 1 << 18;
 const HELLO: &str = "partita-peer";
 

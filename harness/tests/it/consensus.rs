@@ -64,7 +64,7 @@ fn run_faults(
     })
 }
 
-/// The same with one fault, on a store in Python. `None` if there is no Python.
+/// Runs one fault on a store in Python. Returns `None` if there is no Python.
 fn run_store(code: i32, variant: &str, options: &str, fault: &str) -> Option<Value> {
     let store = format!(
         "{}/harness/tests/nodes/forgetful_store.toml{variant}",

@@ -191,7 +191,7 @@ impl Page {
     }
 }
 
-/// The same command, done in seconds. A schedule takes its time.
+/// Shortens a command so that it is done in seconds. A command with a schedule stays as it is.
 fn shortened(command: &str) -> String {
     if command.contains("--schedule") {
         return command.to_owned();

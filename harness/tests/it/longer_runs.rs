@@ -128,7 +128,7 @@ pub(crate) fn took_effect(faults: &str, output: &Output) -> Result<(), TooLittle
     }
 }
 
-/// The same command, with its `--time-limit` multiplied, and the seed of this try.
+/// A copy of the command with its `--time-limit` multiplied, and with the seed of this try.
 fn lengthened(command: &Command, factor: u32) -> Command {
     let mut words = Vec::from_iter(command.get_args().map(OsString::from));
     if let Some(at) = words.iter().rposition(|word| word == "--time-limit") {

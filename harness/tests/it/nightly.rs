@@ -20,7 +20,7 @@ fn simulations(home: &Path, cells: &str, canaries: &str) -> String {
 /// A bug that virtual time shows at once.
 pub(crate) const CAUGHT: &str =
     "[[canaries]]\nprotocol = \"raft\"\ndefects = [\"early-acks\"]\nsimulated = true\ntries = 60\n";
-/// One that shows only when members change, in a run without faults.
+/// A canary whose defect shows only when members change, in a run without faults.
 const PASSES: &str = "[[canaries]]\nprotocol = \"raft\"\ndefects = [\"new-majority-alone\"]\nsimulated = true\ntries = 1\n\
                       options = \"--faulty 1ms\"\n";
 

@@ -51,7 +51,7 @@ fn with_story(value: &Value) -> Vec<Value> {
     }
 }
 
-/// Those of all anomalies, one after the other.
+/// The stories of all anomalies, one after the other.
 fn story(model: &str, steps: &str) -> String {
     let anomalies = anomalies(model, steps);
     Vec::from_iter(anomalies.iter().map(|it| it["story"].as_str().unwrap())).join(" ")

@@ -185,7 +185,7 @@ fn a_server_that_already_runs_is_tested_as_the_environment_says() {
     assert!(server.process.try_wait().unwrap().is_none(), "it still runs");
 }
 
-/// Another port of a server, at which each login takes longer than an operation or a question for the status may.
+/// Opens another port of a server, at which each login takes longer than an operation or a question for the status may.
 fn with_slow_logins(port: u16) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let slow = listener.local_addr().unwrap().port();

@@ -115,7 +115,7 @@ fn a_step_that_fails_shows_its_command_and_output_and_convicts_nobody() {
     );
 }
 
-/// It ends with its test, even if that fails.
+/// A server that ends with its test, even if that fails.
 struct Server(Child);
 
 impl Drop for Server {

@@ -3,7 +3,7 @@
 use crate::unread_data::Answer::{Invalid, Plain, Refused};
 use crate::unread_data::{edn, expect};
 
-/// Those of [`edn`] by one client, or by each its own, at these milliseconds.
+/// The events that [`edn`] makes of these operations, at these milliseconds.
 fn timed(operations: &str, times: &[u64]) -> String {
     let events = edn(operations);
     let lines = events.lines().zip(times);

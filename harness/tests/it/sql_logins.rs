@@ -10,7 +10,7 @@ use crate::folder::Folder;
 use crate::longer_runs::LongerRuns as _;
 use crate::support::{free_port, partita, printed, skip_without, turn, write_certificates};
 
-/// It is killed when it is dropped.
+/// A server that is killed when it is dropped.
 struct Server {
     port: u16,
     process: Child,

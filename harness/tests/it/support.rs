@@ -117,7 +117,7 @@ pub(crate) fn turn() -> Turn {
     wait_for_room(if is_second_tier { 2 } else { 1 })
 }
 
-/// The same for a cluster that is small in either tier.
+/// Waits until another cluster may run that is small in either tier.
 pub(crate) fn small_turn() -> Turn {
     wait_for_room(1)
 }

@@ -105,7 +105,7 @@ fn a_script_is_judged_with_the_runs_prefix_and_kill() {
     );
 }
 
-/// It ignores SIGTERM, and keeps its registers in memory.
+/// A server that ignores SIGTERM, and keeps its registers in memory.
 const DEAF: &str = r#"
 import signal, socket, sys
 signal.signal(signal.SIGTERM, signal.SIG_IGN)

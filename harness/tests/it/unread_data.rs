@@ -59,8 +59,8 @@ pub(crate) fn edn(operations: &str) -> String {
     events.collect()
 }
 
-/// The same correct history in each format and at several depths, with a member `zork` that is JSON, or absent if empty.
-/// Operation `n` is by client `n % 3`. It writes `n` if that is even, and otherwise reads `n - 1`.
+/// One correct history in each format and at several depths, with a member `zork` that is JSON, or absent if empty. Operation `n`
+/// is by client `n % 3`. It writes `n` if that is even, and otherwise reads `n - 1`.
 fn everywhere(zork: impl Fn(usize) -> String) -> [String; 5] {
     let mut texts: [String; 5] = Default::default();
     texts[0] += "client,op,key,value,start,end,zork\n";

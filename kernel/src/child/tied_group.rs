@@ -10,7 +10,7 @@ use std::process::{Child, Command, Stdio};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
-/// It ignores SIGQUIT, with which the others are asked for their stacks.
+/// The script of the group's leader. It ignores SIGQUIT, with which the others are asked for their stacks.
 const LEADER: &str = "trap '' QUIT; read _; kill -9 0";
 
 /// A process group that is killed when this is dropped, or this process ends.

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 pub enum Hierarchy {
     /// Version 2, the unified hierarchy.
     Unified,
-    /// That of version 1 which has the controller `freezer`.
+    /// The hierarchy of version 1 that has the controller `freezer`.
     Freezer,
 }
 

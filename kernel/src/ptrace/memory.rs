@@ -8,7 +8,7 @@ use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 
 use super::Tracee;
 
-/// These fail with `EFAULT` wherever a system call of the thread itself would.
+/// These methods fail with `EFAULT` wherever a system call of the thread itself would.
 impl Tracee {
     /// The bytes at an address.
     pub fn read(self, address: u64, length: usize) -> nix::Result<Vec<u8>> {

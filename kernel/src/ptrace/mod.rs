@@ -33,23 +33,23 @@ pub struct Tracee(pub i32);
 /// Why a tracee needs its tracer. Its [`Options`] say which of these it reports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stop {
-    /// It was [interrupted](Tracee::interrupt), has just started, or was paused and is continued.
+    /// The tracee was [interrupted](Tracee::interrupt), has just started, or was paused and is continued.
     Interrupted,
     /// Its process is paused by a signal such as SIGSTOP. The manual calls this a group-stop.
     Paused,
-    /// It is about to get this signal.
+    /// The tracee is about to get this signal.
     Signal(c_int),
-    /// It is at the entry or the exit of a system call.
+    /// The tracee is at the entry or the exit of a system call.
     SystemCall,
-    /// It is about to make a system call that its seccomp filter traps.
+    /// The tracee is about to make a system call that its seccomp filter traps.
     Filtered,
-    /// It has [started](Tracee::started) a thread or a process.
+    /// The tracee has [started](Tracee::started) a thread or a process.
     Cloned,
-    /// It has started a process, and will wait until that starts a program or ends.
+    /// The tracee has started a process, and will wait until that starts a program or ends.
     Vforked,
-    /// It has started a program.
+    /// The tracee has started a program.
     Executed,
-    /// It has ended, with this status as wait(2) encodes it.
+    /// The tracee has ended, with this status as wait(2) encodes it.
     Ended(c_int),
 }
 

@@ -34,9 +34,9 @@ pub struct Image {
 /// The state of a process's vDSO.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VdsoState {
-    /// It is as the kernel made it.
+    /// The vDSO is as the kernel made it.
     Pristine,
-    /// It has our code, which distorts its monotonic clock like this.
+    /// The vDSO has our code, which distorts its monotonic clock like this.
     Patched(Distortion),
     /// An unknown vDSO: the process is a 32-bit one, or another tool has patched it.
     Foreign,

@@ -38,7 +38,7 @@ const GRACE: Duration = Duration::from_millis(100);
 const SITES_A_THREAD: usize = 100;
 const PAGE: u64 = 4_096;
 
-/// Those of one fault on one node.
+/// The breakpoints of one fault on one node.
 #[derive(Debug)]
 pub(crate) struct Breakpoints {
     wanted: Wanted,
@@ -54,7 +54,7 @@ pub(crate) struct Breakpoints {
 
 #[derive(Debug)]
 struct Process {
-    /// It stays tied to this program: after an exec, it changes nothing in the next.
+    /// The process's memory. The file stays tied to this program: after an exec, it changes nothing in the next.
     memory: File,
     sites: Arc<Sites>,
     /// How far the loader has moved the program.
@@ -67,7 +67,7 @@ struct Process {
 /// What becomes of a thread that has met a breakpoint.
 pub(crate) enum Trap {
     GoesOn,
-    /// It is to be held, in the function of this name.
+    /// The thread is to be held, in the function of this name.
     Held(String, Frequency),
 }
 

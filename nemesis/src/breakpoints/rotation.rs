@@ -12,14 +12,14 @@ use partita_generator::Random;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
-/// So many drawn sites wait at a time. With more, a rare path such as an election would be held at every step.
+/// How many drawn sites wait at a time. With more, a rare path such as an election would be held at every step.
 const WAITING_MAX: usize = 64;
 /// A site is rare if no thread has come for so long, or if it had to make room.
 const RARE: Duration = Duration::from_millis(250);
 /// A site that has waited so long holds its thread for certain, and any site has at least this chance.
 const CERTAIN_AFTER: Duration = Duration::from_millis(100);
 const CHANCE_MIN: f64 = 0.05;
-/// Of the new sites of a path, the first holds its thread, and the one after so many has half that chance.
+/// The first new site of a path holds its thread, and the site after this many has half that chance.
 const NEW_AT_HALF_CHANCE: f64 = 4.0;
 /// After this time, a new site counts half.
 const HALF_LIFE: Duration = Duration::from_millis(500);

@@ -17,7 +17,7 @@ use super::symbols::{Function, Program};
 use crate::procfs;
 
 pub(super) const INT3: u8 = 0xcc;
-/// Of a larger program, the seed picks functions with so many bytes. Reading more would take a good part of a short fault.
+/// In a larger program, the seed picks functions with this many bytes. Reading more would take a good part of a short fault.
 const CODE_MAX: u64 = 4 << 20;
 const CACHED_MAX: usize = 64;
 
@@ -36,7 +36,7 @@ pub(crate) enum Wanted {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Unfit {
     Program(String),
-    /// It could have some, but has no function of a wanted name.
+    /// The program could have breakpoints, but has no function of a wanted name.
     Name(String),
 }
 
@@ -61,7 +61,7 @@ pub(super) struct Sites {
 }
 
 impl Sites {
-    /// Those in the program of a process; `None` if that is gone. Nodes mostly share a program, so it is read once.
+    /// The sites in the program of a process, or `None` if the process is gone. Nodes mostly share a program, so it is read once.
     pub(super) fn of(process: i32, wanted: &Wanted) -> Option<Result<Arc<Sites>, Unfit>> {
         type Key = (u64, u64, i64, Wanted);
         static CACHE: Mutex<BTreeMap<Key, Result<Arc<Sites>, Unfit>>> = Mutex::new(BTreeMap::new());

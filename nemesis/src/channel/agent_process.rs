@@ -34,7 +34,7 @@ pub(crate) enum Role {
 }
 
 impl Role {
-    /// The one that takes a first request of this topic.
+    /// The role that takes a first request of this topic.
     fn taking(topic: u8) -> Option<Role> {
         let roles = [
             (Topic::Host, Role::Agent),
@@ -65,7 +65,7 @@ impl Role {
 /// Why Partita did not start elsewhere.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StartError {
-    /// It has this version, which is not ours. Another try would not help.
+    /// The other Partita has this version, which is not ours. Another try would not help.
     OtherVersion(String),
     /// Any other cause, with what the command printed.
     Failed(String),

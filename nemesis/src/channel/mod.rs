@@ -30,9 +30,9 @@ pub use self::launcher::Launcher;
 
 /// A side that is silent for this long is gone.
 pub(crate) const LEASE: Duration = Duration::from_secs(15);
-/// The same for a shard, which no client waits for.
+/// How long a shard may be silent. No client waits for a shard.
 const SHARD_LEASE: Duration = Duration::from_secs(30);
-/// The same before the first message: other agents may still be starting.
+/// How long a side may be silent before its first message, since other agents may still be starting.
 const START_LEASE: Duration = Duration::from_secs(300);
 /// After such a silence, the node behind an agent may have looked slow or cut off.
 const STALL: Duration = Duration::from_secs(3);
@@ -100,7 +100,7 @@ impl fmt::Debug for Channel {
 }
 
 impl Channel {
-    /// It has no thread until it is [started](Channel::start), so the process can still fork.
+    /// A channel that has no thread until it is [started](Channel::start), so that the process can still fork.
     pub(crate) fn new(input: OwnedFd, output: OwnedFd, lease: Duration) -> io::Result<Arc<Channel>> {
         Ok(Arc::new(Channel {
             input: Mutex::new(BufReader::with_capacity(1 << 16, Pipe::new(input)?)),
@@ -200,7 +200,7 @@ impl Channel {
         self.serve_bytes(topic, move |body| serve(decode(body)?));
     }
 
-    /// The same for requests that are not JSON.
+    /// Answers the requests of a topic that are not JSON, each in a thread of its own.
     pub(crate) fn serve_bytes<A: Serialize>(
         self: &Arc<Self>,
         topic: Topic,
@@ -229,7 +229,7 @@ impl Channel {
         self.call_bytes(topic, &encode(request))
     }
 
-    /// The same for a request that is not JSON.
+    /// Makes a request that is not JSON, and blocks until it is answered or the channel closes.
     pub(crate) fn call_bytes<A: DeserializeOwned>(&self, topic: Topic, body: &[u8]) -> Result<A, String> {
         let number = self.next_number();
         let answers = self.expect(number);

@@ -292,7 +292,7 @@ fn program(pid: i32) -> String {
     command.split(' ').next().unwrap_or_default().to_owned()
 }
 
-/// As the library reads it, from nanoseconds.
+/// An offset of this many nanoseconds, as libfaketime reads it.
 fn offset(by: i64) -> String {
     let sign = if by < 0 { '-' } else { '+' };
     let by = by.unsigned_abs();

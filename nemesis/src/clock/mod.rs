@@ -77,7 +77,7 @@ impl Epoch {
         Epoch(std::array::from_fn(|number| shows(number).unwrap_or(0)))
     }
 
-    /// The same moment, for a process whose time since boot is this far ahead of ours.
+    /// The clocks at this moment, as seen by a process whose time since boot is this far ahead of ours.
     fn seen_by(&self, ahead: i64) -> [i64; CLOCKS] {
         std::array::from_fn(|number| match ClockKind::of(number) {
             Some(ClockKind::Monotonic) => self.0[number].saturating_add(ahead),

@@ -253,7 +253,7 @@ impl StoppedThreads {
         self.next_stop(thread, Instant::now() + STEP, true)
     }
 
-    /// The same, optionally with repeated interrupts, because exec discards a pending one.
+    /// Waits for the thread's next stop. With `interrupt` it interrupts the thread repeatedly, because exec discards a pending interrupt.
     fn next_stop(&self, thread: Tracee, until: Instant, interrupt: bool) -> Result<Stop, ClockError> {
         let begun = Instant::now();
         loop {

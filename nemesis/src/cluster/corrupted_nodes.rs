@@ -36,8 +36,8 @@ impl Nodes {
 }
 
 impl CorruptedNodes {
-    /// Those of these nodes that may be damaged while a majority stays undamaged. If there are none, as many that were
-    /// damaged before.
+    /// Keeps the nodes that may be damaged while a majority stays undamaged. If there are none, it returns up to as many that
+    /// were damaged before.
     pub(crate) fn corruptible(&self, nodes: Vec<usize>, size: usize) -> Vec<usize> {
         let mut now = self.0.lock();
         let wanted = nodes.len();
@@ -57,7 +57,7 @@ impl CorruptedNodes {
         self.too_many(size).is_some() || self.0.lock().try_change(size, |then| then.removed.insert(node))
     }
 
-    /// These nodes; or, if none of them may be removed, as many that may.
+    /// Returns these nodes if any of them may be removed, and otherwise as many that may.
     pub(crate) fn removable(&self, nodes: Vec<usize>, size: usize) -> Vec<usize> {
         let trial = CorruptedNodes(Mutex::new(self.0.lock().clone()));
         if nodes.iter().any(|&node| trial.may_leave(node, size)) {
@@ -101,7 +101,7 @@ impl super::Cluster {
     }
 }
 
-/// As many as the cluster must survive.
+/// The number of damaged nodes that a cluster of this size must survive.
 fn most(size: usize) -> usize {
     size.saturating_sub(1) / 2
 }

@@ -29,7 +29,8 @@ impl Cluster {
         }
     }
 
-    /// The same for a node that must lose its data to become a member again. One that has a stand-in has none left.
+    /// Whether a node may lose its data to become a member again; the error says why not. A node that has a stand-in has no data
+    /// left to lose.
     pub(crate) fn may_wipe_member(&self, node: usize) -> Result<(), &'static str> {
         match self.is_parked(node) {
             true => Ok(()),

@@ -99,7 +99,7 @@ impl Cluster {
         })
     }
 
-    /// Those of the faults that were healed since the last call.
+    /// Takes the stalls of the faults that were healed since the last call.
     #[doc(hidden)]
     pub fn take_stalls(&self) -> Vec<Stalled> {
         std::mem::take(&mut self.stalls.lock())
@@ -121,7 +121,8 @@ impl Cluster {
         ))
     }
 
-    /// The same for the latest writes to connections. Call it first.
+    /// In the supervisor: takes the latest writes to connections, and the instant from which their times count. Call it before
+    /// the exchanges are taken.
     #[doc(hidden)]
     pub fn take_traffic(&self) -> Option<(Vec<Sent>, Instant)> {
         let mut supervisor = self.supervisor.as_ref()?.lock();

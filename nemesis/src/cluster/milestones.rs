@@ -15,7 +15,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 pub(super) struct Milestones {
     /// By the id of each fault that is followed.
     of_faults: Mutex<BTreeMap<u64, Progress>>,
-    /// Those who wait for the nodes' events.
+    /// The listeners that wait for the nodes' events.
     listeners: Mutex<Vec<UnboundedSender<(Milestone, usize)>>>,
 }
 

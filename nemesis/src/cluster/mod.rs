@@ -198,7 +198,7 @@ impl Cluster {
         Ok(Arc::new(Cluster::new(sandbox, names, folders, nodes, network)))
     }
 
-    /// As in `pid 4711`, or for a container `start 2`.
+    /// The name of a node's process, such as `pid 4711`, or `start 2` for a container.
     pub(crate) fn process_name(&self, node: usize, pid: i32) -> String {
         format!("{} {pid}", self.node(node).word_for_pid())
     }

@@ -52,7 +52,7 @@ impl Cluster {
         self.nodes.iter().for_each(|node| node.settle_disk());
     }
 
-    /// The same for one node, whose files the controller has just written.
+    /// Makes the files of one node durable, after the controller has written them.
     pub fn settle_disk(&self, node: usize) {
         self.nodes[node].settle_disk();
     }

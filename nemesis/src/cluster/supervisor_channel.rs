@@ -13,7 +13,7 @@ use crate::event::Event;
 use crate::network::{Link, LinkFault};
 use crate::node::{Node, Request, Response, poll};
 
-/// As long as a local node waits for the first stall.
+/// How long to wait for the first stall. A local node waits as long.
 const FIRST_STALL: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -44,7 +44,7 @@ pub(crate) fn tell(message: &Message) -> Reply {
     ask(message)
 }
 
-/// The same for an answer of any type.
+/// Sends a message from the controller, and waits for an answer of any type.
 pub(crate) fn ask<T: serde::de::DeserializeOwned>(message: &Message) -> Option<T> {
     static TURN: Mutex<()> = Mutex::new(());
     let _turn = TURN.lock();

@@ -12,7 +12,7 @@ use nix::unistd::Pid;
 /// How long one command may take.
 const TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Such a program, with the options that keep it in one context, even if the user switches meanwhile.
+/// The program `docker`, `podman` or `kubectl`, with the options that keep it in one context, even if the user switches meanwhile.
 #[derive(Clone, Debug)]
 pub struct Cli {
     program: String,
@@ -65,7 +65,7 @@ impl Cli {
         std::env::var(variable).ok()
     }
 
-    /// With one more option for all commands.
+    /// Adds an option for all commands.
     #[must_use]
     pub fn with(mut self, option: String) -> Cli {
         self.options.push(option);
@@ -124,7 +124,7 @@ impl Cli {
         }
     }
 
-    /// The same for a command that prints JSON.
+    /// Runs a command that prints JSON, and parses its output.
     ///
     /// # Errors
     /// When it fails, or prints something else.

@@ -48,7 +48,7 @@ pub(crate) struct ContainerNode {
 #[derive(Debug)]
 struct State {
     process: ProcessState,
-    /// As of its last start.
+    /// The container's status as of its last start.
     status: Status,
     starts: i32,
     last_exit: Option<ProcessState>,

@@ -26,11 +26,11 @@ pub(crate) use self::container_node::ContainerNode;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Access {
-    /// It filters its packets.
+    /// The fault filters the container's packets.
     Network,
-    /// It pauses its processes.
+    /// The fault pauses the container's processes.
     Pause,
-    /// It ends the container, which must then start again.
+    /// The fault ends the container, which must then start again.
     Restart,
 }
 
@@ -44,7 +44,7 @@ pub(crate) struct Assignment {
     pub(crate) traces: bool,
 }
 
-/// It answers with the container's addresses.
+/// The addresses of a container, with which its agent answers.
 pub(crate) type Addresses = Vec<IpAddr>;
 
 const FORMS: &str = "docker:NAME, podman:NAME or pod:NAMESPACE/NAME, each with an optional :PORT";
@@ -178,10 +178,10 @@ trait Engine: fmt::Debug + Send + Sync {
 
 #[derive(Clone, Debug, Default)]
 struct Status {
-    /// It tells one start of the container from another.
+    /// A text that tells one start of the container from another.
     start: String,
     is_running: bool,
-    /// That of its last exit, if the engine tells it.
+    /// The code of the container's last exit, if the engine tells it.
     exit_code: Option<i32>,
 }
 

@@ -59,7 +59,7 @@ const FIRST_LOOK: Duration = Duration::from_millis(1_500);
 /// How long a crash point may be awaited in vain; each visit to it allows as much again. A point that never comes again would
 /// otherwise keep the best rank for ever, and the repeated visits that `trusts-torn-merge` needs would hardly begin.
 const AWAITED_MS_MAX: u64 = 4_000;
-/// One in so many of the best crash points is awaited. If all were, the earliest would always win, and `unlinks-first` and
+/// One in this many of the best crash points is awaited. If all were, the earliest would always win, and `unlinks-first` and
 /// `trusts-torn-merge` are late in their work. If a single one were, it might be one that comes only after a certain history.
 const AWAITED_ONE_IN: usize = 3;
 /// While others are awaited, a crash point that is unknown or not expected counts one time in so many. If that were always so, each
@@ -71,15 +71,16 @@ const COMMON_ONE_IN: u64 = 10;
 /// In a restart, or in other work than the load, a crash point is expected if it is seen there more than a quarter as often as the
 /// median one. Such work has no fallback, so awaiting a point that seldom comes wastes it. No planted bug clearly needs this.
 const USUAL_ONE_IN: u64 = 4;
-/// One in so many crashes under load is at a common point, although rare ones are left. Such a crash leaves records in the log,
+/// One in this many crashes under load is at a common point, although rare ones are left. Such a crash leaves records in the log,
 /// and the recovery of `unlinks-log` can lose only those.
 const ORDINARY_ONE_IN: u32 = 4;
-/// The same for failed calls. A mishandled error in a commit loses most, as in `believes-retry`.
+/// One in this many failed calls is at a common point, although rare ones are left. A mishandled error in a commit loses most, as
+/// in `believes-retry`.
 const ORDINARY_ERROR_ONE_IN: u32 = 2;
 /// The quiet times in milliseconds, each with its weight. A node that crashes all the time never shows work that begins only after
 /// some seconds, as `unlinks-first` would if merges were seven times as rare.
 const QUIET_MS: [(u64, u32); 3] = [(100, 12), (1_500, 6), (5_000, 1)];
-/// So many visits by a strict power cut before a rare fsync count as one. Chance decides what that crash loses, and `late-sync`
+/// How many visits by a strict power cut before a rare fsync count as one. Chance decides what that crash loses, and `late-sync`
 /// shows only if it keeps one change and loses another.
 const DRAWS: u64 = 4;
 /// A repeated visit draws from these which call of its crash point it takes: the first that counts, the second, and so on. The turns
@@ -89,11 +90,11 @@ pub(super) const NUMBERS: [usize; 11] = [1, 1, 1, 1, 1, 1, 2, 2, 3, 4, 6];
 /// What a crash does to data that is not synced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Unsynced {
-    /// As in a kill.
+    /// The data is kept, as in a kill.
     Kept,
-    /// As in a power cut.
+    /// The data is lost, as in a power cut.
     Lost,
-    /// As in a strict power cut, where chance decides.
+    /// Chance decides what is lost, as in a strict power cut.
     PartlyLost,
     /// There is no crash: the call fails, which it can only before its effect.
     Failed,

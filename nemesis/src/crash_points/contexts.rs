@@ -19,7 +19,7 @@ pub(crate) struct Contexts([u64; WORDS]);
 pub struct Context(u32);
 
 impl Context {
-    /// The one that these words describe.
+    /// The context that these words describe.
     pub fn of(words: &[&str]) -> Context {
         Context(crc32fast::hash(words.join(" ").as_bytes()))
     }

@@ -146,7 +146,7 @@ impl CrashPoints {
 pub struct Search {
     /// The counts of earlier runs and of this one.
     pub all: CrashPoints,
-    /// Those of this run alone.
+    /// The counts of this run alone.
     pub own: CrashPoints,
     /// Where the faults struck that waited for any crash point, or for the first file, by their ids.
     pub visits: BTreeMap<u64, Visit>,

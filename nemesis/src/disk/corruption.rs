@@ -20,9 +20,9 @@ use super::undo_record::{pieces, read_up_to};
 pub(crate) enum DamageKind {
     /// A bit flips.
     Flip,
-    /// It loses up to a block of the data at its end.
+    /// The file loses up to a block of the data at its end.
     Truncate,
-    /// It is truncated anywhere.
+    /// The file is truncated anywhere.
     DeepTruncate,
     /// A written block reads as zeros, as if the disk had lost it.
     Zeros,
@@ -174,7 +174,7 @@ fn blocks(written: &[(u64, Vec<u8>)], size: u64, length: u64) -> Vec<(u64, Vec<u
     blocks.into_iter().collect()
 }
 
-/// One of the blocks for whose offset `other` has different content. What that lacks is zeros.
+/// Picks a block for whose offset `other` has different content. What `other` lacks counts as zeros.
 fn replaced(
     blocks: &[(u64, Vec<u8>)],
     other: impl Fn(u64, &mut Random) -> Option<Vec<u8>>,

@@ -128,7 +128,7 @@ pub struct CrashPoint {
 }
 
 impl CrashPoint {
-    /// It is the same for points that are probably one place in the program. Only what an fsync follows says what it is for.
+    /// A value that is equal for points that are probably one place in the program. Only what an fsync follows says what it is for.
     pub fn place(&self) -> impl Ord + use<'_> {
         (
             self.call,

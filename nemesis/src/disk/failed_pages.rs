@@ -26,7 +26,7 @@ struct FailedFile {
     pages: BTreeMap<u64, Page>,
     /// The handles below this were open at the last failure.
     opened_before: u64,
-    /// Those of them that have had the error.
+    /// The handles among them that have had the error.
     told: BTreeSet<u64>,
 }
 

@@ -78,7 +78,7 @@ pub(crate) struct Reached {
     pub(crate) chosen: ChosenCall,
     pub(crate) delay: Duration,
     pub(crate) file: PathBuf,
-    /// If it was one of many candidates.
+    /// The crash point, if the call was one of many candidates.
     pub(crate) point: Option<CrashPoint>,
 }
 

@@ -38,7 +38,7 @@ pub(super) struct FdCache {
 #[derive(Debug, Default)]
 struct State {
     entries: BTreeMap<FileKey, Entry>,
-    /// Those that are open and may be closed, by when they were last used.
+    /// The files that are open and may be closed, by when they were last used.
     open: BTreeMap<u64, FileKey>,
     uses: u64,
     /// Orphans without references. They are removed outside the lock, because that may be slow.

@@ -110,7 +110,7 @@ impl Volume {
         }
     }
 
-    /// The same for a call that creates this name.
+    /// Waits for power, and fails if an I/O fault applies to a call that creates this name.
     fn admit_name(&self, directory: &Inode, name: &OsStr) -> io::Result<()> {
         self.admit_call(Call::Allocate, &|| Some(directory.path()?.join(name)))
     }

@@ -67,7 +67,7 @@ fn open_device() -> io::Result<File> {
     OpenOptions::new().read(true).write(true).open(DEVICE)
 }
 
-/// It is unmounted when it is dropped.
+/// A disk that is served by FUSE. It is unmounted when it is dropped.
 #[derive(Debug)]
 pub(crate) struct FuseDisk {
     volume: Arc<Volume>,

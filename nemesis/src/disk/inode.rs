@@ -85,7 +85,7 @@ impl Inode {
         self.fd_cache.data(self.key)
     }
 
-    /// It was opened when it was made, in whatever mode it was made with.
+    /// Keeps the file that was opened when the inode was made, in whatever mode it was made with.
     pub(super) fn opened_as(&self, file: File) {
         self.fd_cache.opened_as(self.key, file);
     }

@@ -81,7 +81,7 @@ pub(super) type Path<'a> = &'a dyn Fn() -> Option<PathBuf>;
 #[derive(Debug)]
 struct ActiveFault {
     io_fault: IoFault,
-    /// Only these files.
+    /// The files to which the fault is limited, if it is.
     files: Option<FilePattern>,
     hits: Hits,
 }

@@ -10,12 +10,12 @@ use partita_virtual_time::Clock;
 /// Whether the disk works, and for whom.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Power {
-    /// It works.
+    /// The disk works.
     On,
-    /// It was cut: calls wait.
+    /// The power was cut: calls wait.
     Cut,
-    /// It was cut, and the callers are being killed. They get an error that they never see: the kernel does not end a process
-    /// while its FUSE request is unanswered.
+    /// The power was cut, and the callers are being killed. They get an error that they never see: the kernel does not end a
+    /// process while its FUSE request is unanswered.
     Released,
 }
 

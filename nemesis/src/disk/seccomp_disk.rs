@@ -155,7 +155,7 @@ pub(super) fn why_unsupported() -> Option<&'static str> {
     detect_after(child::reset_sigchld)
 }
 
-/// The same once SIGCHLD was reset, when a runtime may have a handler for it.
+/// Why syncs can't be intercepted here. Use this once SIGCHLD was reset, when a runtime may have a handler for it.
 pub(super) fn why_unsupported_in_sandbox() -> Option<&'static str> {
     detect_after(|| ())
 }

@@ -153,7 +153,7 @@ fn piece(file: &File, start: u64, end: u64) -> io::Result<Option<(u64, Vec<u8>)>
     Ok((!is_zero(&bytes)).then_some((start, bytes)))
 }
 
-/// It compares whole pages, as a loop over the bytes of a preallocated log takes seconds without optimisation.
+/// Whether all bytes are zero. It compares whole pages, as a loop over the bytes of a preallocated log takes seconds without optimisation.
 pub(super) fn is_zero(bytes: &[u8]) -> bool {
     static ZEROS: [u8; PAGE as usize] = [0; PAGE as usize];
     bytes.chunks(ZEROS.len()).all(|page| *page == ZEROS[..page.len()])

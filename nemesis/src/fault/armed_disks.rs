@@ -88,7 +88,7 @@ impl<'a> Armed<'a> {
         Armed::new(cluster, fault, nodes, &Awaited::Call(chosen.clone()), "")
     }
 
-    /// It holds no call, and only notes crash points.
+    /// Arms the disks only to note crash points. No call is held.
     pub(super) fn watching(cluster: &'a Cluster, fault: u64, nodes: &[usize], activity: &str) -> Armed<'a> {
         Armed::new(
             cluster,

@@ -56,7 +56,7 @@ pub(super) const CORRUPTING_SHAPES: Shapes = shapes![
     LEADER.summary("the leader, as long as no majority has been hit")
 ];
 
-/// With these, or with named nodes, no majority keeps good copies. The server is not to blame for what is lost then.
+/// With these shapes, or with named nodes, no majority keeps good copies. The server is not to blame for what is lost then.
 const ON_REQUEST: Shapes = shapes![
     MAJORITY.summary("a majority: committed data may be lost; only on request"),
     ALL.summary("all nodes: committed data may be lost; only on request"),

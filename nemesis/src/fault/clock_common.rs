@@ -102,7 +102,7 @@ pub(super) async fn inject(hit: Hit<'_>, draw: DrawChange) -> Injection {
 struct Victim<'a> {
     node: usize,
     name: &'a str,
-    /// Those of its clocks that can be.
+    /// The node's clocks that can be changed.
     possible: Vec<ClockKind>,
 }
 

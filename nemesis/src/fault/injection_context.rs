@@ -202,7 +202,7 @@ impl<'a> Hit<'a> {
         self.or_none_ran(self.victims.iter().copied().filter(runs).collect())
     }
 
-    /// These victims, unless there are none because none ran.
+    /// Returns these victims. If there are none, the error says that no victim ran.
     pub(super) fn or_none_ran(&self, nodes: Vec<usize>) -> Result<Vec<usize>, String> {
         match nodes.is_empty() {
             true => Err(format!("{} did not run", self.names(&self.victims))),
@@ -230,7 +230,7 @@ impl<'a> Hit<'a> {
         self.result(nodes, evidence, heal)
     }
 
-    /// The same, with no effect on `again`.
+    /// Like [`injected`](Self::injected), but with no effect on the shape `again`.
     pub(super) fn result<F: Future<Output = FaultEvidence> + Send + 'static>(
         &self,
         nodes: Vec<usize>,

@@ -67,7 +67,7 @@ impl Killed {
             .collect()
     }
 
-    /// Those that the killer has to restart: all but those that another fault keeps down.
+    /// The nodes that the killer has to restart: all except those that another fault keeps down.
     pub(super) fn ours(&self, cluster: &Cluster) -> Vec<usize> {
         let is_ours = |&&(node, pid): &&(usize, Option<i32>)| pid.is_some() || !is_kept_down(cluster, node);
         self.0.iter().filter(is_ours).map(|(node, _)| *node).collect()

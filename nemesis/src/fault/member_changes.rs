@@ -22,7 +22,7 @@ pub(super) const HEALING: Duration = Duration::from_secs(30);
 pub(super) const LEARNING: Duration = Duration::from_millis(500);
 /// How long a node that is to be added may take to give its first status.
 const STARTING: Duration = Duration::from_secs(5);
-/// So long a new leader must go on applying entries, before it is taken to have applied all that it has inherited.
+/// How long a new leader must go on applying entries before it is taken to have applied all that it has inherited.
 const SETTLING: Duration = Duration::from_millis(700);
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -31,13 +31,13 @@ pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) enum Absence {
     /// Its removal was requested, and the outcome is unknown.
     Uncertain,
-    /// It is certain that it was removed; it still has its data.
+    /// The node was certainly removed, and still has its data.
     Removed,
-    /// It has no data, and its program does not run.
+    /// The node has no data, and its program does not run.
     Parked,
-    /// It was restarted without data.
+    /// The node was restarted without data.
     Empty,
-    /// It was added, and has yet to start or to be promoted.
+    /// The node was added, and has yet to start or to be promoted.
     Added,
 }
 
@@ -120,7 +120,7 @@ impl<'a> MemberChanges<'a> {
             .await
     }
 
-    /// The same for any change that ends a node's part in the majorities. `done` follows "n1 was".
+    /// Makes any change that ends a node's part in the majorities, as [`remove`](Self::remove) does. `done` follows "n1 was".
     pub(super) async fn take_out(
         &mut self,
         node: usize,

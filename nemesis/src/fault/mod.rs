@@ -217,11 +217,11 @@ impl Context {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Category {
-    /// It cuts links.
+    /// The fault cuts links.
     Partition,
-    /// It makes disks fail, or damages files.
+    /// The fault makes disks fail, or damages files.
     Disk,
-    /// It changes the clocks of running nodes.
+    /// The fault changes the clocks of running nodes.
     Clock,
     /// Anything else.
     Other,
@@ -237,8 +237,8 @@ impl Category {
     }
 }
 
-/// One in three is about as long as an election, so that a node returns before the others have replaced it. The others are longer,
-/// or much longer.
+/// The lengths of faults. One in three is about as long as an election, so that a node returns before the others have replaced
+/// it. The others are longer, or much longer.
 const LENGTHS_MS: &[RangeInclusive<u64>] = &[100..=700, 1_000..=2_000, 2_000..=3_000];
 /// A paused node may return long after the others have moved on.
 const PAUSES_MS: &[RangeInclusive<u64>] = &[100..=700, 1_000..=3_000, 4_000..=6_000];

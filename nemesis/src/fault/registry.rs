@@ -29,7 +29,7 @@ pub fn all() -> impl Iterator<Item = &'static dyn Fault> {
     built_in().chain(ADDED.get().into_iter().flatten().copied())
 }
 
-/// Those that the program has not replaced.
+/// The built-in faults that the program has not replaced.
 pub(super) fn built_in() -> impl Iterator<Item = &'static dyn Fault> {
     ALL.iter().copied().filter(|ours| {
         ADDED

@@ -53,7 +53,7 @@ const LOG: &str = "log";
 /// How often to look whether the cluster has changed.
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 
-/// So many threads of all victims are held in functions at a time. A request to a cluster may pass each of them.
+/// How many threads of all victims are held in functions at a time. A request to a cluster may pass each of them.
 const THREADS: usize = 4;
 /// How long it may take to read a program and to set its breakpoints.
 const BREAKPOINTS_LIMIT: Duration = Duration::from_secs(10);

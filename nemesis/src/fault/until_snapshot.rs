@@ -36,7 +36,7 @@ pub(super) struct Cut {
 /// How a node has got what it missed.
 enum CatchUp {
     BySnapshot,
-    /// It has what it missed, and tells of no snapshot.
+    /// The node has what it missed, and tells of no snapshot.
     Otherwise,
     NotYet,
 }

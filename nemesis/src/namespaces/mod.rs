@@ -67,7 +67,7 @@ fn refused(step: &'static str) -> impl Fn(Errno) -> Refused {
 
 /// Which of the two processes the caller is after [`split`].
 pub(crate) enum Side {
-    /// The one that was there before; its child is the first process of the new PID namespace.
+    /// The process that was there before. Its child is the first process of the new PID namespace.
     Outer {
         /// The child.
         child: Pid,

@@ -24,7 +24,7 @@ impl Endpoint {
         }
     }
 
-    /// As a number in messages.
+    /// The endpoint as a number in messages.
     pub(crate) fn code(self) -> u32 {
         self.node().map_or(u32::MAX, |node| node as u32)
     }
@@ -194,7 +194,7 @@ impl fmt::Display for Interference {
 /// The ports at the end of a link that a cut applies to. Only packet filters and the switch can tell them apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum Ports {
-    /// Those up to [`Ports::LISTENING_MAX`], so that the answers on a node's own connections arrive.
+    /// The ports up to [`Ports::LISTENING_MAX`], so that the answers on a node's own connections arrive.
     Listening,
     All,
 }
@@ -276,9 +276,9 @@ impl LinkFaults {
 /// What a healing did to links.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Lifted {
-    /// Those that the fault had interfered with.
+    /// The links that the fault had interfered with.
     pub(crate) links: BTreeSet<Link>,
-    /// Those of them that dropped all packets until now, whatever other faults remain.
+    /// The links among them that dropped all packets until now, whatever other faults remain.
     pub(crate) opened: BTreeSet<Link>,
 }
 

@@ -197,7 +197,8 @@ async fn probe_by_datagrams(netns: &Netns) -> FaultEvidence {
     FaultEvidence::uncertain("other faults changed the network during every probe")
 }
 
-/// Likewise. A link that has just been healed passes nothing at once until the relay has taken what waited there.
+/// Tries every link of the message switch. A link that has just been healed passes nothing at once until the relay has taken what
+/// waited there.
 async fn probe_by_messages(switch: &MessageSwitch) -> FaultEvidence {
     let began = Instant::now();
     loop {

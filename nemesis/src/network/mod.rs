@@ -47,14 +47,14 @@ pub enum PortRole {
 #[derive(Debug)]
 pub(crate) enum Network {
     Netns(Netns),
-    /// That of containers, with the two ports that stand for each: for clients, and for control.
+    /// The network of containers, with the two ports that stand for each container: for clients, and for control.
     Containers(Netns, Vec<[Arc<Front>; 2]>),
     Proxy(Proxy),
     /// The nodes have no addresses: a relay carries their messages.
     Messages(Arc<MessageSwitch>),
-    /// That of servers in virtual time.
+    /// The network of servers in virtual time.
     Virtual(VirtualLinks),
-    /// Not ours: each node is reached directly at its address, and no link can be changed.
+    /// A network that is not ours: each node is reached directly at its address, and no link can be changed.
     Attached(Vec<SocketAddr>),
 }
 

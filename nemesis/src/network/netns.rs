@@ -43,7 +43,7 @@ const NODES_MAX: usize = 30;
 pub(crate) struct Expected {
     /// Nothing gets through.
     pub(crate) cut: BTreeSet<Link>,
-    /// They have no fault.
+    /// The links that have no fault.
     pub(crate) open: BTreeSet<Link>,
 }
 
@@ -405,7 +405,7 @@ struct VethPair {
     namespace: std::path::PathBuf,
 }
 
-/// One for each node, and one for the controller.
+/// A pair of interfaces for each node, and one for the controller.
 fn veths(netns_threads: &[Arc<NetnsThread>], controller: &NetnsThread) -> Vec<VethPair> {
     let of_nodes = netns_threads
         .iter()

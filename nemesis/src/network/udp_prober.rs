@@ -17,7 +17,7 @@ const WATCH: Duration = Duration::from_millis(90);
 const TIMEOUT: Duration = Duration::from_millis(2_000);
 /// Time between two rounds of datagrams.
 const ROUND: Duration = Duration::from_millis(25);
-/// The same, when each datagram is tracked.
+/// The time between two rounds when each datagram is tracked.
 const CLOSE_ROUND: Duration = Duration::from_millis(5);
 const POLL: Duration = Duration::from_millis(1);
 

@@ -17,7 +17,7 @@ const COUNT: u32 = 24;
 const LONG: usize = 1_400;
 /// How long batches are repeated, until one shows the fault.
 const TIMEOUT: Duration = Duration::from_millis(1_500);
-/// And at least so often: on a busy machine one batch may take that long.
+/// How many batches are sent at least, since on a busy machine a single batch may take all of [`TIMEOUT`].
 const BATCHES_MIN: usize = 3;
 /// What is not delayed arrives within this, on a machine that is busy.
 const DRAIN: Duration = Duration::from_millis(120);

@@ -60,7 +60,7 @@ impl CommandSpec {
 /// How a process ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Exit(
-    /// As wait(2) reports it.
+    /// The status as wait(2) reports it.
     pub(super) i32,
 );
 
@@ -105,9 +105,9 @@ impl fmt::Display for Exit {
 /// The state of a node's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProcessState {
-    /// It has not been started yet.
+    /// The process has not been started yet.
     NotStarted,
-    /// It runs.
+    /// The process runs.
     Running {
         /// Its pid, as the controller sees it.
         pid: i32,
@@ -119,7 +119,7 @@ pub enum ProcessState {
     },
     /// We killed it, or it exited because we asked it to.
     Killed(Exit),
-    /// It ended without a signal from us.
+    /// The process ended without a signal from us.
     Exited(Exit),
 }
 
@@ -188,11 +188,11 @@ mod as_age {
 pub(crate) struct Exits {
     /// Each with the stack trace that says why, if its output ended in one.
     pub(crate) unexpected: Vec<(UnexpectedExit, Option<Trace>)>,
-    /// Those that a fault explains, in words.
+    /// The exits that a fault explains, in words.
     pub(crate) expected: Vec<String>,
     /// Whether the node is down now after one of those.
     pub(crate) is_down_as_expected: bool,
-    /// Those of either kind that came at a call which we had refused: the pid, and the call.
+    /// The exits of either kind that came at a call which we had refused: the pid, and the call.
     pub(crate) at_refused_calls: Vec<(i32, String)>,
     /// See [`Cluster::explained_output`](crate::Cluster::explained_output).
     pub(crate) explained_output: Vec<Range<u64>>,

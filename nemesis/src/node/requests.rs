@@ -108,7 +108,7 @@ requests! {
     fn wait_for_exit(pid: i32, timeout: Duration) -> Option<ProcessState>;
     /// From now on it may exit for this reason, even after a restart. `None` withdraws the fault's reason.
     fn expect_exit(fault: u64, reason: Option<String>) -> ();
-    /// The same for a fault of its disk, which excuses no segmentation fault.
+    /// From now on the node may exit because of a fault of its disk. Such a reason excuses no segmentation fault.
     fn expect_deliberate_exit(fault: u64, reason: String) -> ();
     /// The exits that no signal of ours caused.
     fn exits() -> Exits;
@@ -133,7 +133,7 @@ requests! {
     fn forget_crashes() -> ();
     /// What became of its data at that crash, or else at its last one.
     fn kept_data() -> KeptData;
-    /// That data, as an archive in Base64.
+    /// The data that was kept at a crash, as an archive in Base64.
     fn pack_kept_data() -> Result<String, OsError> => failed;
 
     /// How many bytes wait on its connection between these addresses.

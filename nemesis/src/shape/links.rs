@@ -225,7 +225,7 @@ fn among(nodes: usize) -> Vec<Link> {
     pairs(nodes).map(|(a, b)| Link::between(a, b)).collect()
 }
 
-/// These links, and the nodes that they lead from.
+/// Makes victims of these links and of the nodes that they lead from.
 fn with_senders(links: Vec<Link>) -> Victims {
     let senders: BTreeSet<usize> = links.iter().filter_map(|link| link.from.node()).collect();
     let (nodes, links) = (Vec::from_iter(senders), BTreeSet::from_iter(links));

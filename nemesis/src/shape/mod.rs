@@ -184,7 +184,7 @@ impl ShapeDef {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shapes {
     pub(crate) defs: &'static [ShapeDef],
-    /// The same, as [`Fault::shapes`](crate::fault::Fault::shapes) returns them.
+    /// The shapes as [`Fault::shapes`](crate::fault::Fault::shapes) returns them.
     pub(crate) listed: &'static [Shape],
 }
 
@@ -268,7 +268,7 @@ impl<'a> Draw<'a> {
         }
     }
 
-    /// Only these nodes may be hit.
+    /// Limits the draw to these nodes.
     pub(crate) fn among(mut self, candidates: &[usize]) -> Draw<'a> {
         self.order.sort_by_key(|node| !candidates.contains(node));
         self.candidates = candidates.len();
@@ -280,12 +280,12 @@ impl<'a> Draw<'a> {
         self.candidates.saturating_sub(1) / 2
     }
 
-    /// One of the leaders, drawn from a stream of its own. Stored seeds rely on which stream each shape uses.
+    /// Draws one of the leaders from a stream of its own. Stored seeds rely on which stream each shape uses.
     fn leader_from(&self, stream: &str) -> Result<usize, String> {
         choose_leader(self.leaders, &mut random(self.seed, stream))
     }
 
-    /// One of the leaders, and all other nodes in random order.
+    /// Draws one of the leaders, and returns it with all other nodes in random order.
     fn leader_and_others(&mut self) -> Result<(usize, Vec<usize>), String> {
         let leader = choose_leader(self.leaders, &mut self.rng)?;
         let others = self.order.iter().copied().filter(|&node| node != leader);

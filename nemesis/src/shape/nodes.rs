@@ -89,7 +89,7 @@ pub(crate) const MEMBERSHIP: Shapes = shapes![
     .min_nodes(5),
 ];
 
-/// Not every system that can change its members survives these.
+/// The shapes that not every system survives, even if it can change its members.
 pub(crate) const MEMBERSHIP_ON_REQUEST: Shapes = shapes![
     shape(
         "grow",

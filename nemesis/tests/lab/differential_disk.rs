@@ -181,7 +181,7 @@ pub(crate) fn of_another_user(folder: &Path) -> String {
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
-/// Other calls that databases make.
+/// Tries the locks and flags that databases use.
 pub(crate) fn locks_and_flags(folder: &Path) {
     let path = folder.join("lock");
     let first = File::create(&path).unwrap();

@@ -83,7 +83,7 @@ pub(crate) fn beneath(fixture: &Fixture, node: usize) -> BTreeMap<String, Vec<u8
         .collect()
 }
 
-/// It comes last, since a cluster stays cut short.
+/// This test comes last, since a cluster stays cut short.
 async fn a_run_that_is_cut_short_loses_nothing(fixture: &Fixture) {
     println!("  cut short");
     assert_eq!(ask(fixture, 0, "write spared 10 c").await, "done");

@@ -107,7 +107,7 @@ impl Fixture {
         Fixture::start_with(sandbox, run_dir, |_| {}).await
     }
 
-    /// The same, with disks that can be made to fail under the nodes.
+    /// Starts the nodes on disks that can be made to fail.
     pub(crate) async fn start_on_disks(sandbox: &Sandbox, run_dir: &Path) -> Fixture {
         let mount = |cluster: &Cluster| {
             let reach = cluster.mount_disks(disk::Options::default()).expect("disks");
@@ -116,7 +116,7 @@ impl Fixture {
         Fixture::start_with(sandbox, run_dir, mount).await
     }
 
-    /// The same, with clocks that can be changed.
+    /// Starts the nodes with clocks that can be changed.
     pub(crate) async fn start_with_clocks(sandbox: &Sandbox, run_dir: &Path) -> Fixture {
         let prepare = |cluster: &Cluster| {
             if let Some(means) = cluster.prepare_clocks().expect("clocks") {
@@ -221,7 +221,7 @@ impl Fixture {
         self.inject_with(name, shape, id, seed, &[]).await
     }
 
-    /// The same, with settings.
+    /// Injects a fault with these settings.
     pub(crate) async fn inject_with(
         &self,
         name: &str,

@@ -361,8 +361,8 @@ fn namespaces(pid: i32) -> BTreeSet<String> {
     tasks.flat_map(links).collect()
 }
 
-/// Those of the namespaces that still exist: `lsns` knows them by their processes and their mounts. Numbers are
-/// reused, so a namespace whose first process is `newer` than this does not count.
+/// The namespaces among these that still exist: `lsns` knows them by their processes and their mounts. Numbers are reused, so a
+/// namespace whose first process is `newer` than this does not count.
 pub(crate) fn still_there(namespaces: &BTreeSet<String>, newer: ProcessIdentity) -> Vec<String> {
     let output = Command::new("lsns")
         .args(["-n", "-r", "-o", "NS,TYPE,PID"])

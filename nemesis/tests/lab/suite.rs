@@ -99,7 +99,7 @@ const SECOND_TIER: &[(&str, Test)] = &[
     ("everything_holds_behind_a_proxy", everything_behind_a_proxy),
 ];
 
-/// These run when all others are done. Entering a sandbox cleans up, which would remove what they look for.
+/// The tests that run when all others are done. Entering a sandbox cleans up, which would remove what they look for.
 const ALONE: &[(&str, Test)] = &[
     (
         "clean_kills_what_a_dead_run_left_and_nothing_else",

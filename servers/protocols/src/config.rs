@@ -201,7 +201,7 @@ impl Config {
         Config { members, ..self }
     }
 
-    /// The same, with a deliberate bug.
+    /// Gives the configuration a deliberate bug, or none.
     pub fn with_defect(self, defect: Option<&'static Defect>) -> Config {
         Config { defect, ..self }
     }

@@ -6,13 +6,13 @@ use std::ops::RangeInclusive;
 /// What a message is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// It makes a node the leader, or refuses to.
+    /// The message makes a node the leader, or refuses to.
     Election,
-    /// It stores, acknowledges or decides values.
+    /// The message stores, acknowledges or decides values.
     Replication,
-    /// It is any other step of a consensus protocol, such as a heartbeat.
+    /// The message is any other step of a consensus protocol, such as a heartbeat.
     Control,
-    /// It only opens or probes a connection.
+    /// The message only opens or probes a connection.
     Transport,
 }
 

@@ -64,7 +64,7 @@ pub(crate) enum Request {
 pub(crate) enum Outcome {
     /// The command was applied, or settled by its session.
     Answer(Answer),
-    /// It had no effect: another node leads.
+    /// The request had no effect: another node leads.
     NotLeader(Option<NodeId>),
     /// The checksum of the state at an index.
     Checksum { applied: u64, checksum: u32 },
@@ -72,9 +72,9 @@ pub(crate) enum Outcome {
     Applied(Vec<Block>),
     /// What the operator wanted is done.
     Done,
-    /// It had no effect, for this reason.
+    /// The request had no effect, for this reason.
     Rejected(&'static str),
-    /// It may have an effect.
+    /// The request may have an effect.
     Unknown,
 }
 

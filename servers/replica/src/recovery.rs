@@ -44,7 +44,8 @@ pub(crate) fn recover<P: Protocol>(
     })
 }
 
-/// The same for a core whose steps are recorded in `file`, or traced. Both begin with the disk, so all records are in memory at once.
+/// Recovers a core whose steps are recorded in `file`, or traced. A recording and a trace both begin with the disk, so all
+/// records are in memory at once.
 pub(crate) fn recover_recorded<P: Protocol>(
     directory: &Path,
     config: Config,

@@ -22,7 +22,7 @@ fn main() {
     }
 }
 
-/// Of every protocol, or of those named.
+/// The simulators of the named protocols, or of all if none is named.
 fn chosen(names: &[String]) -> impl Iterator<Item = &'static Simulator> {
     let all = Simulator::ALL.iter();
     all.filter(move |it| names.is_empty() || names.iter().any(|name| name == it.name))

@@ -43,7 +43,7 @@ pub type Run<'a, E> = dyn Fn(u64, &Options, Overrides) -> Result<Recorded, E> + 
 /// rest, and removes clients and nodes. Finally it removes requests in the same way.
 ///
 /// # Errors
-/// Those of `run`.
+/// When `run` fails.
 pub fn minimize<E>(
     scenario: &Scenario,
     runs_max: u64,

@@ -33,10 +33,10 @@ impl Simulator {
         }
     }
 
-    /// Those of all built-in protocols.
+    /// The simulators of all built-in protocols.
     pub const ALL: &[Simulator] = partita_protocols::for_each_protocol!(simulators);
 
-    /// That of the protocol with this name.
+    /// The simulator of the protocol with this name.
     pub fn by_name(name: &str) -> Option<&'static Simulator> {
         Self::ALL.iter().find(|simulator| simulator.name == name)
     }

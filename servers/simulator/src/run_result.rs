@@ -33,7 +33,7 @@ pub struct Violation {
 impl Violation {
     /// The property that the cluster serves again after the faults.
     pub const PROGRESS: &str = "progress";
-    /// The same, for a host in which no node leads.
+    /// The name of a violation of [`Violation::PROGRESS`] if no node leads.
     pub const LEADERSHIP: &str = "leadership";
     /// The property that a host's leader answers an append although no other request follows.
     pub const LONE_APPEND: &str = "lone append";

@@ -76,11 +76,11 @@ pub enum Fault {
         /// Whether only messages from the first group to the second are held.
         one_way: bool,
     },
-    /// So many percent of the messages are lost.
+    /// This percentage of the messages is lost.
     Loss(u8),
-    /// So many percent of the messages come twice, the second time mostly late.
+    /// This percentage of the messages comes twice, the second time mostly late.
     Duplicate(u8),
-    /// So many percent of the messages come late.
+    /// This percentage of the messages comes late.
     Reorder(u8),
     /// The last messages that a node of a host has got reach it again, in their order, even if it is cut off by now.
     Echo(NodeId),

@@ -52,9 +52,9 @@ pub enum Maintenance {
 /// The outcome of a change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Changed {
-    /// It was made, or was not necessary.
+    /// The change was made, or was not necessary.
     Done,
-    /// It certainly had no effect.
+    /// The change certainly had no effect.
     Rejected(String),
     /// Unknown. It may still take effect.
     Unknown(String),

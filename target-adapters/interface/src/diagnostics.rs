@@ -4,9 +4,9 @@
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[non_exhaustive]
 pub enum Remark {
-    /// It is shown, and does not affect the verdict.
+    /// The remark is shown, and does not affect the verdict.
     Note(String),
-    /// It may explain a violation, and is shown with one.
+    /// The remark may explain a violation, and is shown with one.
     Hint(String),
     /// A node violates the protocol that Partita uses to talk to it. Violations still count, but the run does not pass, and its
     /// recovery is not checked.

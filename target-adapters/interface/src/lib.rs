@@ -184,8 +184,8 @@ pub struct Node {
 }
 
 impl Node {
-    /// The same node with its other port for peers, which is free only where each node has an IP address of its own. A second move
-    /// leads back.
+    /// A copy of this node with its other port for peers, which is free only where each node has an IP address of its own. A
+    /// second move leads back.
     pub fn moved(&self) -> Node {
         // Not the next port, which a server may derive from this one.
         let other = |address: SocketAddr| SocketAddr::new(address.ip(), address.port() ^ 128);

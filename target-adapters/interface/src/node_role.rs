@@ -16,7 +16,7 @@ pub struct Role {
     pub is_shipped: bool,
     /// The indexes of the roles that start before it. They form no cycle.
     pub depends_on: &'static [usize],
-    /// Those of them that must also be ready.
+    /// The roles among `depends_on` that must also be ready.
     pub waits_for: &'static [usize],
     /// The indexes of the roles to which it may send requests.
     pub calls: &'static [usize],

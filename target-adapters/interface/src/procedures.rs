@@ -38,7 +38,7 @@ pub struct StepPlace<'a> {
     pub cluster: &'a [Node],
     /// The node at which the step is taken.
     pub node: &'a Node,
-    /// That node's data directory.
+    /// The data directory of `node`.
     pub data: &'a Path,
     /// A folder that no fault touches.
     pub shared: &'a Path,
@@ -49,7 +49,7 @@ pub type StepCommand = (Vec<String>, ProcessEnv);
 
 /// Says how a target takes the steps of its procedures.
 pub trait ProcedureCommands: Debug + Sync + RefUnwindSafe {
-    /// They run in turn. The error says what is missing.
+    /// The commands that take a step. They run in turn. The error says what is missing.
     fn of_step(&self, step: ProcedureStep, place: &StepPlace<'_>) -> Result<Vec<StepCommand>, String>;
 
     /// What the survivor's command gets until it is a cluster of its own.

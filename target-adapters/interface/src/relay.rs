@@ -138,9 +138,9 @@ pub struct MessageStats {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct MessageCounts {
-    /// Those that were lost count too.
+    /// The messages that were sent, including those that were lost.
     pub sent: u64,
-    /// One that a fault duplicates counts twice.
+    /// The messages that arrived. A message that a fault duplicates counts twice.
     pub received: u64,
 }
 

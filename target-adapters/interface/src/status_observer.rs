@@ -39,7 +39,7 @@ pub trait Observer: Send + Sync {
         Box::pin(async move { self.status(node).await.map(of_only_group) })
     }
 
-    /// The same for its checksums.
+    /// The checksum of each replica on a node. By default there is one group, whose name is empty.
     fn checksums(&self, node: usize) -> BoxFuture<'_, Result<Option<ByGroup<Checksum>>, String>> {
         Box::pin(async move { Ok(self.checksum(node).await?.map(of_only_group)) })
     }
@@ -112,7 +112,7 @@ pub struct Replica {
 /// One part of what a node holds.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaItem {
-    /// The same on all nodes.
+    /// The name of the part, which is the same on all nodes.
     pub name: String,
     /// A short text that differs if its content does.
     pub content: String,

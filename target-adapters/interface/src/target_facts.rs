@@ -166,26 +166,26 @@ pub struct MemberFacts {
     pub has_learners: bool,
     /// A voter can become such a node.
     pub can_demote: bool,
-    /// It can join in no other way.
+    /// Whether a node can join only as a learner.
     pub needs_learners: bool,
     /// Its program can't wait to be added, so it must start afterwards.
     pub starts_after_add: bool,
-    /// It can come back at [another address](Node::moved).
+    /// Whether a member can come back at [another address](Node::moved).
     pub can_move: bool,
     /// A single member can serve, and add others.
     pub can_grow_from_one: bool,
-    /// It adds a node only if a majority of the new members runs without it, so never to a single member.
+    /// Whether the target adds a node only if a majority of the new members runs without it, so never to a single member.
     pub needs_two_to_grow: bool,
 }
 
 /// Regular expressions for what a node logs of itself. They only aim faults, and convict nobody.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct EventLogs<'a> {
-    /// It stands for election. The first group is the term.
+    /// The node stands for election. The first group is the term.
     pub candidate: Option<&'a str>,
-    /// It has voted for another.
+    /// The node has voted for another.
     pub vote: Option<&'a str>,
-    /// It gives up the end of its log.
+    /// The node gives up the end of its log.
     pub truncation: Option<&'a str>,
 }
 
@@ -194,7 +194,7 @@ pub struct EventLogs<'a> {
 pub enum SnapshotEvidence<'a> {
     /// Its status counts them.
     Status,
-    /// It logs a line with this text for each.
+    /// The node logs a line with this text for each.
     Log(&'a str),
 }
 
@@ -214,7 +214,7 @@ pub struct Url {
 }
 
 impl Url {
-    /// One without a user and a database.
+    /// A URL without a user and a database.
     pub fn plain(scheme: &'static str) -> Url {
         Url {
             scheme,

@@ -36,17 +36,17 @@ use crate::{ClientError, ClientOptions, Completion, Node, Reads, Request, Role};
 /// The placeholders of a call.
 pub(super) const PLACEHOLDERS: &[&str] = &["key", "value", "from", "to", "client", "local"];
 
-/// Those by which a server tells a request that it has seen before.
+/// The placeholders by which a server recognises a request that it has seen before.
 pub(super) const CLIENT_NUMBER: &str = "client_number";
 pub(super) const SEQUENCE: &str = "sequence";
 
 /// For a system whose keys are numbers.
 pub(super) const KEY_NUMBER: &str = "key_number";
 
-/// Those that only the calls of an ordered map have.
+/// The placeholders that only the calls of an ordered map have.
 pub(super) const MAP_PLACEHOLDERS: &[&str] = &["space", "snapshot"];
 
-/// That of `recover`. It has no quotes in a body.
+/// The placeholder of `recover`. It has no quotes in a body.
 pub(super) const DIRECTORY: &str = "directory";
 
 /// The call for a compare-and-set whose expected value is null.
@@ -79,7 +79,7 @@ pub(super) struct Call {
     pub(super) fail: Vec<ResponseMatcher>,
     /// Responses by which a node refuses any call, so that another node can be tried.
     pub(super) elsewhere: Vec<ResponseMatcher>,
-    /// Those of `info` after which it is sent to another node, with the same sequence number.
+    /// The responses of unknown outcome after which the call is sent to another node, with the same sequence number.
     pub(super) retry: Vec<ResponseMatcher>,
     /// Where a refused compare-and-set has the value that it observed.
     pub(super) observed: Option<Pointer>,
@@ -124,7 +124,7 @@ pub(super) struct CallClient {
     number: u64,
     /// How many sequence numbers its earlier operations have used.
     sequence: u64,
-    /// If it must keep to one node: whether one has served it.
+    /// Whether a node has served the client, if the client must keep to one node.
     is_bound: Option<bool>,
     session: Mutex<Session>,
     /// Whether it has yet to try to log in.
@@ -246,7 +246,7 @@ pub(super) enum Attempt {
     Done(Completion),
     /// The node was not reached.
     Unreachable(Completion),
-    /// It certainly did nothing, so another node can be tried. The completion applies if none succeeds.
+    /// The node certainly did nothing, so another node can be tried. The completion applies if none succeeds.
     Redirect(Completion),
 }
 

@@ -59,7 +59,7 @@ pub(super) enum Awaited {
 )]
 struct Dependency {
     condition: Awaited,
-    /// It is about Compose's own commands, and not about a service that dies.
+    /// This key is about Compose's own commands, and not about a service that dies.
     #[serde(default, rename = "restart")]
     _restart: bool,
     /// A run needs all its roles anyway.

@@ -80,7 +80,7 @@ const NO_SUCH_KEY: &[&str] = &[
     "unknownkey",
 ];
 
-/// So that `Timed out`, `TIMED_OUT` and `timedOut` are the same.
+/// The letters and digits of a text in lower case, so that `Timed out`, `TIMED_OUT` and `timedOut` are the same.
 fn letters(text: &str) -> String {
     // A padded value spells no word, and is long.
     if text.starts_with(padding::START) && text.ends_with(padding::END) && !text.contains(' ') {

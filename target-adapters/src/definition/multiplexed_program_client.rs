@@ -32,7 +32,7 @@ const TIMEOUT_SHARE: f64 = 0.9;
 #[derive(Default)]
 pub(super) struct SharedProgram(Mutex<Option<Arc<Running>>>);
 
-/// It is killed when it is dropped.
+/// A running program, which is killed when this is dropped.
 pub(super) struct Running {
     child: Child,
     lines: mpsc::Sender<String>,
@@ -270,7 +270,7 @@ impl Client for SharedClient {
         Box::pin(self.get_ready())
     }
 
-    /// It may look for the leader, as drivers do.
+    /// The program may look for the leader, as drivers do.
     fn asks_its_own_node(&self) -> bool {
         false
     }

@@ -45,7 +45,7 @@ pub(super) fn read(path: &Path, text: &str, variant: Option<&str>) -> Result<Def
     read_with(path, text, variant, &BTreeMap::new())
 }
 
-/// The same, with these values for variables.
+/// Like [`read`], with these values for variables.
 pub(super) fn read_with(
     path: &Path,
     text: &str,
@@ -108,7 +108,7 @@ fn tables<'a>(
 struct Source<'a> {
     path: &'a Path,
     text: &'a str,
-    /// They are filled in while the file is read.
+    /// The variables, which are filled in while the file is read.
     variables: Variables,
     roles: &'static [Role],
     conventions: Conventions,
@@ -118,7 +118,7 @@ struct Source<'a> {
 }
 
 impl Source<'_> {
-    /// The same, with further or changed variables.
+    /// A copy of this source with further or changed variables.
     fn with(&self, variables: &Variables) -> Self {
         let mut all = self.variables.clone();
         all.extend(variables.clone());
@@ -147,7 +147,7 @@ impl Source<'_> {
         parse(what.get_ref()).map_err(|wrong| self.wrong(what.span(), &wrong))
     }
 
-    /// The same for a text that may be left out.
+    /// Parses a text of the file that may be left out, and adds its line to any error.
     fn optional<R>(
         &self,
         text: &Option<Text>,

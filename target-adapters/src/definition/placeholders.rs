@@ -33,7 +33,7 @@ pub(super) const OF_NODE: &[&str] = &[
 ];
 /// The placeholders for the first node, at its advertised addresses. A variable or a saved value may take their names.
 pub(super) const OF_FIRST: &[&str] = &["first_name", "first_host", "first_address", "first_peer_address"];
-/// Those that count a peer from 0. A variable or a saved value may take their names, too.
+/// The placeholders that count a peer from 0. A variable or a saved value may take their names, too.
 pub(super) const FROM_ZERO: &[&str] = &["index", "role_index"];
 /// The placeholders that are known before there is a cluster.
 pub(super) const OF_DEFINITION: &[&str] = &["folder", "installation"];

@@ -194,7 +194,7 @@ impl Client for ProgramClient {
         Box::pin(self.get_ready())
     }
 
-    /// It may look for the leader, as drivers do.
+    /// The program may look for the leader, as drivers do.
     fn asks_its_own_node(&self) -> bool {
         false
     }

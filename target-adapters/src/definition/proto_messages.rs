@@ -39,7 +39,7 @@ pub(super) fn nearest(name: &str, known: impl Iterator<Item = impl Display>) -> 
     }
 }
 
-/// As in a request's path: `store.Store/Get`.
+/// The name of a method as in a request's path: `store.Store/Get`.
 pub(super) fn full_name(method: &MethodDescriptor) -> String {
     format!("{}/{}", method.parent_service().full_name(), method.name())
 }

@@ -52,7 +52,7 @@ pub(super) fn describe(status: u16, body: &[u8]) -> String {
 }
 
 impl HttpResponse {
-    /// One that is whole, and has no headers.
+    /// A response that is whole, and has no headers.
     pub(super) fn of(status: u16, body: impl Into<Vec<u8>>) -> HttpResponse {
         HttpResponse {
             status,
@@ -149,13 +149,13 @@ pub(super) fn any_matches(list: &[ResponseMatcher], answer: &HttpResponse) -> bo
     list.iter().any(|it| it.matches(answer))
 }
 
-/// The same for `info`, where a part of a word is enough: a doubt convicts nobody.
+/// Whether an answer matches a list for `info`. A part of a word is enough there, since a doubt convicts nobody.
 pub(super) fn any_doubts(list: &[ResponseMatcher], answer: &HttpResponse) -> bool {
     let is_part = |it: &ResponseMatcher| matches!(it, ResponseMatcher::Text(text) if !text.is_empty() && answer.text().contains(text));
     list.iter().any(|it| is_part(it) || it.matches(answer))
 }
 
-/// The same for `done`. A line must begin with its text, or `OK` would match `NOT OK`.
+/// Whether an answer matches a list for `done`. A line must begin with the text, or `OK` would match `NOT OK`.
 pub(super) fn any_confirms(list: &[ResponseMatcher], answer: &HttpResponse) -> bool {
     list.iter().any(|it| match it {
         ResponseMatcher::Text(text) if answer.status == LINE => {

@@ -33,7 +33,7 @@ pub(super) struct RequestSpec {
     pub(super) port: Option<Template>,
 }
 
-/// The same with values.
+/// A request whose placeholders are filled with values.
 #[derive(Clone)]
 pub(super) struct Filled<'a> {
     pub(super) protocol: &'a Protocol,
@@ -44,11 +44,11 @@ pub(super) struct Filled<'a> {
 /// Where a value is filled in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Location {
-    /// As percent-encoded text.
+    /// In a path, a value is percent-encoded text.
     Path,
-    /// As JSON.
+    /// In a body, a value is JSON.
     Body,
-    /// As text.
+    /// In a header, a value is text.
     Header,
 }
 

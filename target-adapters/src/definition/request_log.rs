@@ -3,7 +3,7 @@
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
-/// It records nothing before the first call of `take`.
+/// A log of requests that records nothing before the first call of `take`.
 #[derive(Debug, Default)]
 pub(super) struct RequestLog {
     is_on: AtomicBool,

@@ -30,7 +30,7 @@ impl Origin {
     }
 }
 
-/// The same, with the placeholders in its pointers filled in.
+/// A copy of `save` with the placeholders in its pointers filled in.
 pub(super) fn filled(save: &[(String, Origin)], value: Lookup<'_>) -> Vec<(String, Origin)> {
     let fill = |(name, origin): &(String, Origin)| match origin {
         Origin::Body(pointer) => (name.clone(), Origin::Body(pointer.filled(value))),

@@ -37,7 +37,7 @@ struct Progress {
     saved: Saved,
     /// The step that failed for good, and why.
     failure: Option<String>,
-    /// The same for nodes whose `after_start` failed after their latest restart.
+    /// The failure of each node whose `after_start` failed after its latest restart.
     failed_restarts: BTreeMap<usize, String>,
     /// Why `after_lost_majority` has failed, when it was last taken.
     failed_repair: Option<String>,
@@ -87,7 +87,7 @@ impl LifeCycle {
 
 /// Why a step is not done.
 enum StepError {
-    /// It did nothing, or may be repeated.
+    /// The step did nothing, or may be repeated.
     NotYet(String),
     Failed(String),
 }

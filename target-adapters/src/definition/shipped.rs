@@ -27,7 +27,7 @@ macro_rules! shipped {
     };
 }
 
-/// All of them.
+/// All shipped definitions.
 pub static SHIPPED: &[Shipped] = &[
     shipped!("kafka", "Client.java", "pom.xml"),
     shipped!("cassandra", "Client.java", "pom.xml"),
@@ -41,7 +41,7 @@ pub static SHIPPED: &[Shipped] = &[
 ];
 
 impl Shipped {
-    /// The one of this name.
+    /// The shipped definition of this name.
     pub fn find(name: &str) -> Option<&'static Shipped> {
         SHIPPED.iter().find(|shipped| shipped.name == name)
     }

@@ -84,7 +84,7 @@ pub(super) fn around_address(role: &RoleSpec) -> [String; 2] {
     ]
 }
 
-/// Such a role in one cluster.
+/// A role that is a shipped target, in one cluster.
 pub(super) struct ShippedRole {
     pub(super) target: ClusterTarget,
     /// The indexes of its nodes in the whole cluster.
@@ -125,7 +125,7 @@ impl ShippedRole {
         self.target.prepare(self.cluster(whole), node, data)
     }
 
-    /// It is empty until a node is prepared.
+    /// The command of a node. It is empty until a node is prepared.
     pub(super) fn command(&self, options: &Options, whole: &[Node], node: &Node, data: &Path) -> Vec<String> {
         let options = Options {
             own_program: options.own_program.clone(),

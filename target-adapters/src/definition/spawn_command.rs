@@ -26,7 +26,7 @@ pub(super) struct CommandSpec {
 }
 
 impl CommandSpec {
-    /// It runs in its own process group, so that its children can be killed with it.
+    /// The command to run. It gets its own process group, so that its children can be killed with it.
     pub(super) fn command(&self) -> Command {
         let mut command = Command::from(crate::server_launcher_common::process(&self.words));
         command

@@ -23,7 +23,7 @@ pub(super) struct DefinedObserver {
     transport: Transport,
     cluster: Vec<Node>,
     timeout: Duration,
-    /// One for each role that is a shipped target.
+    /// An observer for each role that is a shipped target.
     of_shipped_roles: Vec<Box<dyn Observer>>,
     /// For each node, the checksums in its last status, if `[status]` and `[checksum]` make the same request.
     sums: Mutex<Vec<ByGroup<Checksum>>>,

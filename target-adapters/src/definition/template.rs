@@ -106,7 +106,7 @@ impl Template {
     /// Replaces the placeholders for which `variable` has a template.
     ///
     /// # Errors
-    /// Those of `variable`, and if a variable has a form.
+    /// When `variable` fails, or a variable has a form.
     pub(super) fn expand(
         self,
         variable: impl Fn(&str) -> Option<Result<Template, String>>,
@@ -219,8 +219,8 @@ fn hole(text: &str) -> Option<&str> {
     (is_ended && begins && word.chars().all(plain)).then_some(word)
 }
 
-/// The same for a field where there is a `{value}`, and for a cookie where there is a `{client}`. Elsewhere, as in a command, such
-/// braces stand for themselves.
+/// The word in braces that the text begins with, if it names a field where there is a `{value}`, or a cookie where there is a
+/// `{client}`. Elsewhere, as in a command, such braces stand for themselves.
 fn dotted<'a>(text: &'a str, names: &[&str]) -> Option<&'a str> {
     let (word, _) = text.strip_prefix('{')?.split_once('}')?;
     let is_of = |start: &str, owner: &str| word.starts_with(start) && names.contains(&owner);

@@ -48,7 +48,8 @@ const CODES: [&str; 17] = [
     "DATA_LOSS",
     "UNAUTHENTICATED",
 ];
-/// Those that a call can get although it has taken effect, by gRPC's description of its codes and of when its libraries give them.
+/// The status codes that a call can get although it has taken effect, by gRPC's description of its codes and of when its
+/// libraries give them.
 pub(super) const INDEFINITE_CODES: [&str; 6] = [
     "CANCELLED",
     "UNKNOWN",

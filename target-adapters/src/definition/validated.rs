@@ -39,7 +39,7 @@ pub(super) struct Definition {
     pub(super) faults: &'static [CommandFault],
     /// What injects each of them, what heals it, and what probes it.
     pub(super) fault_commands: Vec<[Vec<Template>; 3]>,
-    /// One for each role; without roles, one for all nodes.
+    /// The specification of each role. Without roles, there is one for all nodes.
     pub(super) roles: Vec<RoleSpec>,
     /// What is done once, at the first node, before any node is ready.
     pub(super) bootstrap: Vec<SetupStep>,
@@ -51,7 +51,7 @@ pub(super) struct Definition {
     pub(super) after_lost_majority: Vec<SetupStep>,
     /// The index of the role that gets the steps which name none. Without one, they go to the first node.
     pub(super) role_for_steps: Option<usize>,
-    /// These are the [facts](crate::TargetFacts) of the same names.
+    /// The fields from here to `url` are the [facts](crate::TargetFacts) of the same names.
     pub(super) node_names: Vec<String>,
     pub(super) can_be_attached: bool,
     pub(super) has_replicas: bool,
@@ -115,7 +115,7 @@ pub(super) struct Store {
 /// Software that has to be installed.
 pub(super) struct Requirement {
     pub(super) what: String,
-    /// It succeeds if the software is there.
+    /// A command that succeeds if the software is there.
     pub(super) check: Vec<Template>,
     /// What the user should run if not.
     pub(super) install: Template,
@@ -196,13 +196,13 @@ pub(super) enum Ready {
     Port,
     /// Its log contains this text, and its client port is open if it has one.
     Log(String),
-    /// It answers this query.
+    /// The node answers this query.
     Answer(Query),
 }
 
 /// What a node must pass once, before it is ready for the first time.
 pub(super) enum StartCheck {
-    /// It answers a request. A server such as gunicorn opens its port long before that.
+    /// The node answers a request. A server such as gunicorn opens its port long before that.
     Http,
     /// Its `healthcheck`. After the `limit`, Docker would call it unhealthy.
     Command {
@@ -256,7 +256,7 @@ pub(super) struct StatusSpec {
     pub(super) monotonic: bool,
     pub(super) durable_term: Option<bool>,
     pub(super) members: Option<Pointer>,
-    /// Those without a vote, whether or not they are among the `members`.
+    /// Where the nodes without a vote are listed, whether or not they are among the `members`.
     pub(super) learners: Option<Pointer>,
     /// What those two point into, if not the status itself.
     pub(super) members_from: Option<Query>,
@@ -298,7 +298,7 @@ pub(super) struct Changes {
 /// How a change is requested, and the responses other than success.
 pub(super) struct ChangeSpec {
     pub(super) query: Query,
-    /// It had no effect, so another node can be tried.
+    /// The responses that mean that the change had no effect, so that another node can be tried.
     pub(super) fail: Vec<ResponseMatcher>,
     /// The change was already made.
     pub(super) done: Vec<ResponseMatcher>,

@@ -9,7 +9,7 @@ use serde_json::Value as Json;
 
 use crate::{Contents, Replica, ReplicaItem};
 
-/// So many characters of a value are shown.
+/// How many characters of a value are shown.
 const VALUE_MAX: usize = 40;
 
 /// A member's revision, and its keys as the gateway gives them.

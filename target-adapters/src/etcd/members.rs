@@ -56,7 +56,7 @@ pub(super) mod tests {
         {"ID":"5196493097583935852","name":"n1","peerURLs":["http://10.0.0.1:7000"],"clientURLs":["http://10.0.0.1:8000"]},
         {"ID":"10523257317450872127","name":"n2","peerURLs":["http://10.0.0.2:7000"],"clientURLs":["http://10.0.0.2:8000"]},
         {"ID":"9099656634247066519","peerURLs":["http://10.0.0.3:7000"]}]}"#;
-    /// The same, in the peer API.
+    /// The members of [`LIST`], as the peer API shows them.
     pub(crate) const PEERS_LIST: &str = r#"[
         {"id":5196493097583935852,"peerURLs":["http://10.0.0.1:7000"],"name":"n1","clientURLs":["http://10.0.0.1:8000"]},
         {"id":10523257317450872127,"peerURLs":["http://10.0.0.2:7000"],"name":"n2","clientURLs":["http://10.0.0.2:8000"]},

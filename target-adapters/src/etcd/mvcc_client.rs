@@ -33,7 +33,7 @@ pub(super) struct MvccClient {
     connection: Option<Connection>,
     /// The node of the watch stream, or of the next one.
     stream_node: usize,
-    /// It has its own connection, so that it neither delays other requests nor ends with them.
+    /// The watch stream has its own connection, so that it neither delays other requests nor ends with them.
     stream: Option<(Call, Connection)>,
 }
 

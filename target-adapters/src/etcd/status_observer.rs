@@ -84,7 +84,7 @@ pub(super) async fn members(http: &reqwest::Client, at: SocketAddr) -> Result<Me
     http::query(http, at, "/v3/cluster/member/list", json!({})).await
 }
 
-/// One of a node's metrics that have no labels. etcd takes many milliseconds to print them all, so this is not for polling.
+/// Reads a metric of a node that has no labels. etcd takes many milliseconds to print all metrics, so this is not for polling.
 pub(super) async fn metric(http: &reqwest::Client, at: SocketAddr, name: &str) -> Result<u64, String> {
     let response = http.get(format!("http://{at}/metrics")).send().await;
     let response = response.map_err(|error| error.to_string())?;

@@ -90,7 +90,7 @@ enum DowngradeStep {
     None,
     /// The downgrade call.
     Call,
-    /// It is impossible, because this release has no such call.
+    /// A downgrade is impossible, because this release has no such call.
     NoCall,
 }
 

@@ -32,7 +32,7 @@ pub(super) trait Translation: Send + 'static {
 pub(super) enum CallError {
     /// The node could not be reached.
     NotSent(String),
-    /// It timed out, or the node ended.
+    /// The call timed out, or the node ended.
     NoReply(String),
     /// The node answered with an error: its code, and a description.
     Refused(i64, String),
@@ -80,12 +80,12 @@ pub(super) struct Rpc {
     had_unknown_outcome: bool,
     /// Whether it tries the next node while its own is down.
     fails_over: bool,
-    /// As in `c12`.
+    /// The client's name, such as `c12`.
     name: String,
     last_id: i64,
     connection: Option<Connection>,
     relay: Arc<MaelstromRelay>,
-    /// Of the current operation.
+    /// The deadline of the current operation.
     deadline: Instant,
     /// The type of the last request, and its reply.
     last: Option<(&'static str, Message)>,

@@ -119,7 +119,7 @@ impl Diagnostics {
         }
     }
 
-    /// One of each kind: all nodes run the same program.
+    /// The remarks for each kind of diagnostic. One node stands for all, since all run the same program.
     pub(super) fn remarks(&self) -> Vec<Remark> {
         let (all, replies) = (lock(&self.reports), lock(&self.replies));
         let is_lost = [DiagnosticKind::MalformedMessage, DiagnosticKind::UnknownReceiver]

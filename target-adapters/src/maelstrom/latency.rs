@@ -24,7 +24,7 @@ pub(super) struct Latency {
     mean: Duration,
     distribution: LatencyDistribution,
     seed: u64,
-    /// One for each sender and receiver, so that a delay does not depend on how the messages of others happen to interleave.
+    /// A random stream for each sender and receiver, so that a delay does not depend on how the messages of others happen to interleave.
     streams: HashMap<(Party, Party), ChaCha8Rng>,
     /// In virtual time, for each sender and receiver: its stream, and when its last message is through.
     hops: Option<HashMap<(Party, Party), (ChaCha8Rng, Instant)>>,

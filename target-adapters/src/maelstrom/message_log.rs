@@ -17,7 +17,7 @@ pub(super) struct MessageLog {
     file: File,
     /// Whole lines, so that those who follow the file never see a part of one.
     unwritten: Vec<u8>,
-    /// The same for lost messages. Their file is made for the first.
+    /// The file of lost messages, which is made when the first is lost. `lost` has its unwritten lines.
     lost_file: PathBuf,
     lost: Vec<u8>,
 }

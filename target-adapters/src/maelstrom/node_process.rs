@@ -29,7 +29,7 @@ const SDK_ANNOUNCEMENT: &[u8] = b"Assertion output will be sent to: ";
 #[derive(Debug, PartialEq, Eq)]
 enum Stage {
     NotStarted,
-    /// It has yet to answer the request of this type.
+    /// The node has yet to answer the request of this type.
     Asked(String),
     Up,
     Ended,

@@ -69,7 +69,7 @@ pub(super) enum Command {
 pub(super) struct Router {
     names: Vec<String>,
     by_name: HashMap<String, usize>,
-    /// Those of the nodes, and then that of the twin, while there is one.
+    /// The processes of the nodes, and then the twin's, while there is a twin.
     processes: Vec<NodeProcess>,
     pub(super) twins: Twins,
     logs: Vec<MessageLog>,

@@ -40,7 +40,7 @@ pub(super) struct MaelstromRelay {
     /// Takes its place in virtual time.
     wake: OnceLock<Wake>,
     driver: Mutex<Option<Driver>>,
-    /// It has the nodes' pipes, which must stay open after the thread has ended: a node would take that as its own end.
+    /// The router has the nodes' pipes, which must stay open after the thread has ended: a node would take that as its own end.
     router: Arc<Mutex<Router>>,
     network: Arc<dyn MessageNetwork>,
     are_up: Arc<[AtomicBool]>,

@@ -13,7 +13,7 @@ use super::message::{Envelope, Party};
 const MESSAGES_MAX: u64 = 200_000;
 /// Fewer for each node are enough if they go in circles. A leader and a follower that answer each other without a pause send 7,000.
 const CIRCLING_MAX: u64 = 8_000;
-/// They do so if each is sent so often in a second, on average. A timer that repeats what was not acknowledged is slower.
+/// Messages go in circles if each is sent this often in a second, on average. A timer that repeats what was not acknowledged is slower.
 const REPEATS: u64 = 50;
 
 /// What nodes have sent in the current second.

@@ -73,7 +73,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// It has yet to [log in](super::login).
+    /// A connection that has yet to [log in](super::login).
     pub(super) fn new(stream: TcpStream) -> Connection {
         let stream = BufReader::new(Box::new(stream) as _);
         Connection {

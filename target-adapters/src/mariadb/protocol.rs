@@ -14,7 +14,7 @@ pub(super) type Row = Vec<Option<String>>;
 /// The result of a statement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum QueryResult {
-    /// It has no rows.
+    /// The result has no rows.
     Done {
         /// The last value that the server gave to a column with `AUTO_INCREMENT`.
         id: u64,

@@ -41,9 +41,9 @@ const NOT_AS_ROOT: &str = "Galera's nodes can't copy data as root";
 pub(super) enum BootstrapRole {
     /// A server without a cluster.
     Alone,
-    /// It bootstraps the cluster.
+    /// The node bootstraps the cluster.
     First,
-    /// It joins after the node with this address for clients.
+    /// The node joins after the node with this address for clients.
     After(SocketAddr),
 }
 

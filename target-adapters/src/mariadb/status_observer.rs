@@ -13,7 +13,7 @@ use crate::{BoxFuture, Checksum, Node, Observer, Status};
 
 pub(super) struct MariaDbObserver {
     pub(super) cluster: Vec<Node>,
-    /// One for each node.
+    /// A login for each node.
     pub(super) logins: Vec<Login>,
     pub(super) source: Option<IpAddr>,
     pub(super) timeout: Duration,

@@ -33,7 +33,7 @@ pub(super) struct NatsAdministrator {
     http: reqwest::Client,
     cluster: Vec<Node>,
     names: Arc<ServerNames>,
-    /// That of the stream, as JSON.
+    /// The configuration of the stream, as JSON.
     configuration: String,
     timeout: Duration,
 }

@@ -44,7 +44,7 @@ impl Connection {
         Connection::open_as(None, at, source, name).await
     }
 
-    /// The same, with the login of `user`.
+    /// Connects with the login of `user`. `name` must be one word.
     pub(super) async fn open_as(
         user: Option<&str>,
         at: SocketAddr,

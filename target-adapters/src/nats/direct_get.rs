@@ -57,7 +57,7 @@ struct Read {
     messages: Vec<Message>,
     /// The sequence number of the last message.
     last: u64,
-    /// The same within the present batch; 0 at its start.
+    /// The sequence number of the last message in the present batch, or 0 at the start of a batch.
     last_of_batch: u64,
 }
 

@@ -7,7 +7,7 @@ use crate::tcp::{ParseError, split_payload};
 pub(super) enum Frame {
     /// `INFO`, which it also sends when something has changed, and `+OK`: nothing to do.
     Notice,
-    /// It wants a `PONG`.
+    /// The server wants a `PONG`.
     Ping,
     Pong,
     /// `-ERR`, after which it mostly closes the connection.

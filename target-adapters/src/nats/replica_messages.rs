@@ -21,12 +21,12 @@ use crate::client_skeleton::{until, within};
 use crate::replica_contents::{READ_LIMIT, abridged, written};
 use crate::{Contents, Node, Replica, ReplicaItem};
 
-/// Of a larger stream, only the newest messages are read.
+/// In a larger stream, only this many of the newest messages are read.
 const MESSAGES_MAX: u64 = 100_000;
 const BYTES_MAX: u64 = 128 << 20;
 /// With this many for each server, the chance to miss one is below one in a hundred million.
 const CONSUMERS_MAX: usize = 20;
-/// So many of the largest messages stay below the 64 MiB at which a server drops a slow client.
+/// This many of the largest messages stay below the 64 MiB at which a server drops a slow client.
 const BATCH: u64 = 32;
 /// How long a request may take, and how long an idle consumer stays.
 const PATIENCE: Duration = Duration::from_secs(5);

@@ -26,7 +26,7 @@ pub(super) struct PostgresClient {
     writable: Option<(usize, Connection)>,
     /// A connection to the node where it begins, for local reads.
     local: Option<Connection>,
-    /// One for each node.
+    /// A login for each node.
     logins: Vec<Login>,
 }
 

@@ -85,7 +85,7 @@ impl From<std::io::Error> for PostgresError {
     }
 }
 
-/// It is closed when it is dropped, whatever is under way.
+/// A connection that is closed when it is dropped, whatever is under way.
 pub(super) struct Connection {
     pub(super) client: tokio_postgres::Client,
     /// What sends and receives.
@@ -189,7 +189,7 @@ pub(super) struct Login {
 }
 
 impl Login {
-    /// One for each node.
+    /// A login for each node.
     pub(super) fn all(cluster: &[Node], hosts: &Hosts) -> Vec<Login> {
         let login = |node: &Node| Login {
             host: hosts.get(&node.name).cloned(),

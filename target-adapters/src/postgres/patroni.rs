@@ -25,7 +25,7 @@ use crate::{Node, Program, executable, http};
 /// Patroni's replication mode.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Patroni {
-    /// As it is by default.
+    /// Asynchronous replication, which is the default.
     Asynchronous,
     /// A commit waits for a replica, and only such a replica can become the primary.
     Synchronous,

@@ -41,7 +41,7 @@ impl RowKind {
         format!("SELECT value FROM {table} WHERE key = {}", quoted(key))
     }
 
-    /// The same, and nobody else may change it before this transaction ends.
+    /// The statement that reads the object's row, and lets nobody else change it before this transaction ends.
     pub(super) fn read_to_change(self, key: &str) -> String {
         format!("{} FOR UPDATE", self.read(key))
     }

@@ -34,7 +34,7 @@ const SETTINGS: &[(&str, &str)] = &[
     ("wal_sender_timeout", "3s"),
 ];
 
-/// The same for a major release. A server does not start with a setting that it does not know.
+/// The settings for a major release that differ from the defaults. A server does not start with a setting that it does not know.
 fn settings(release: u32) -> Vec<(&'static str, &'static str)> {
     let mut settings = SETTINGS.to_vec();
     // A replica that was away finds all that it missed. A segment has 16 MB.
@@ -55,7 +55,7 @@ fn release(database: &Path) -> io::Result<u32> {
     major(&text).ok_or_else(|| io::Error::other(format!("PG_VERSION names no release: {text:?}")))
 }
 
-/// These name a further user and database, for an application. PostgreSQL's container image has the same variables.
+/// The variables that name a further user and database, for an application. PostgreSQL's container image has the same variables.
 pub(crate) const USER_VARIABLE: &str = "POSTGRES_USER";
 pub(crate) const DATABASE_VARIABLE: &str = "POSTGRES_DB";
 

@@ -16,7 +16,7 @@ use crate::{BoxFuture, Contents, Node, Observer, Replica, ReplicaItem, Status};
 /// How much to ask a server. After any error it is asked for less.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Detail {
-    /// It needs the privileges of `pg_monitor`.
+    /// All details, which need the privileges of `pg_monitor`.
     #[default]
     All,
     /// What PostgreSQL reports to every role.
@@ -76,7 +76,7 @@ const LASTING: [&str; 2] = ["0A", "42"];
 /// What is kept for a node.
 #[derive(Default)]
 struct NodeSession {
-    /// It is reused, because each connection is a server process.
+    /// The connection is reused, because each connection is a server process.
     connection: Option<Connection>,
     login: Login,
     /// The most that it will answer. Asking for more each time would fill its log with errors.

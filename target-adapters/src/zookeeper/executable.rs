@@ -10,7 +10,7 @@ use crate::Program;
 
 /// Where Debian's package puts it. (Not the whole directory belongs on the class path.)
 pub(super) const JAR: &str = "/usr/share/java/zookeeper.jar";
-/// It comes with that package.
+/// The logger, which comes with Debian's package of ZooKeeper.
 const LOGGER: &str = "/usr/share/java/slf4j-simple.jar";
 const ADVICE: &str =
     "(Debian: apt-get install zookeeper; or give --binary the folder that ZooKeeper's archive unpacks to)";

@@ -367,7 +367,7 @@ impl Network {
         self.end_connection(id);
     }
 
-    /// As `tcp_done`.
+    /// Ends a connection, as Linux's `tcp_done` does.
     pub(super) fn end_connection(&mut self, id: SocketId) {
         let socket = &mut self.sockets[id];
         let was_connected = std::mem::replace(&mut socket.state, State::Unconnected) != State::Unconnected;

@@ -9,12 +9,12 @@ use super::FlowId;
 use crate::faults::Trap;
 use crate::{MILLISECOND, Time};
 
-/// So many bytes are kept of a message.
+/// How many bytes of a message are kept.
 const BYTES_MAX: usize = 2_048;
 const HITS_MAX: usize = 2_000;
 /// A request is compared with so many of the last hits.
 const COMPARED_MAX: usize = 64;
-/// So many first exchanges tell the protocol of a connection.
+/// How many of a connection's first exchanges tell its protocol.
 const OPENING: usize = 3;
 const EARLIER_MAX: usize = 32;
 /// A head and its body are written closer together than this.
@@ -46,7 +46,7 @@ impl Message {
 pub enum Cause {
     /// The fault of a link that has this number.
     Link(u64),
-    /// The same for one that has waited for this exchange.
+    /// The fault of a link that has this number, and that has waited for this exchange.
     Trap(u64),
     /// A reset of its connection.
     Reset,
@@ -223,7 +223,8 @@ impl Exchanges {
         }
     }
 
-    /// That hits all that the node was in the middle of, and the last reply that it got, unless it has sent anything since.
+    /// Notes that a node was killed. The kill hits all that the node was in the middle of, and the last reply that it got, unless
+    /// it has sent anything since.
     pub(super) fn killed(&mut self, node: Ipv4Addr, flows: &[FlowId], now: Time) {
         flows
             .iter()

@@ -2,13 +2,14 @@
 
 use std::collections::VecDeque;
 
-/// One of them may be *urgent* (tcp(7)). A read ends before that, and the next leaves it out unless it `is_inline`.
+/// The bytes that wait to be read. One of them may be *urgent* (tcp(7)). A read ends before that byte, and the next leaves it out
+/// unless it `is_inline`.
 #[derive(Debug, Default)]
 pub(crate) struct Inbox {
     bytes: VecDeque<u8>,
     /// The position of the urgent byte.
     mark: Option<usize>,
-    /// That byte, until it is read with `MSG_OOB` or passed.
+    /// The urgent byte, until it is read with `MSG_OOB` or passed.
     pub(crate) urgent: Option<u8>,
 }
 

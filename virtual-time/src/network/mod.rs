@@ -44,7 +44,7 @@ use crate::kernel_files::Witness;
 
 /// The position of a socket among all that there ever were.
 pub(crate) type SocketId = usize;
-/// The same for one direction of a connection. The other direction differs in the lowest bit.
+/// The id of one direction of a connection. The other direction differs in the lowest bit.
 type FlowId = usize;
 
 /// When a packet is due that stays on its host. As on Linux, it arrives within the call that sends it.
@@ -73,7 +73,7 @@ pub struct Network {
 
 #[derive(Debug, Default)]
 struct Host {
-    /// It sends from the first, unless it binds another.
+    /// The host sends from the first address, unless it binds another.
     addresses: Vec<Ipv4Addr>,
     namespace: Option<OwnedFd>,
     ports: Ports,
@@ -211,7 +211,7 @@ impl Network {
         std::mem::take(&mut self.exchanges.traffic).writes.into()
     }
 
-    /// Those that faults have hit. Call it once the test is over.
+    /// Takes the exchanges that faults have hit. Call it once the test is over.
     pub fn take_exchanges(&mut self) -> Vec<Exchange> {
         std::mem::take(&mut self.exchanges).hits
     }

@@ -10,13 +10,13 @@ use super::socket::{Protocol, Socket, State};
 use super::{FlowId, Network, SocketId};
 use crate::{SECOND, Time};
 
-/// Those that Linux gives out by default.
+/// The ports that Linux gives out by default.
 const EPHEMERAL_PORTS: std::ops::Range<u16> = 32_768..61_000;
 const LINGERING_SKIPPED: usize = 64;
 /// `TCP_TIMEWAIT_LEN`
 const TIME_WAIT: Time = 60 * SECOND;
 
-/// Those of one host.
+/// The ports of one host.
 #[derive(Debug, Default)]
 pub(super) struct Ports {
     given: usize,

@@ -32,7 +32,7 @@ pub(crate) enum Protocol {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum State {
-    /// It is new, was reset, or both sides have finished.
+    /// The socket is new, was reset, or both sides have finished.
     Unconnected,
     Listening,
     Connecting,
@@ -45,14 +45,14 @@ pub(super) enum Told {
     Nothing,
     InProgress,
     Connected,
-    /// It was shut down after a failure, and can't connect any more.
+    /// The socket was shut down after a failure, and can't connect any more.
     GivenUp,
 }
 
 /// How far each direction has ended.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Ends {
-    /// These two are set by the program, by its peer or by a reset.
+    /// This flag and the next are set by the program, by its peer or by a reset.
     pub(crate) reading: bool,
     pub(super) writing: bool,
     /// Whether the peer's FIN has come, ours was sent, and ours has arrived.

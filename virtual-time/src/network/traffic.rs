@@ -7,11 +7,11 @@ use std::sync::Arc;
 use super::FlowId;
 use crate::Time;
 
-/// So many writes are kept, so many bytes of each, and so many of all.
+/// How many writes are kept, how many bytes of each, and how many bytes of all.
 const WRITES_MAX: usize = 60_000;
 const BYTES_MAX: usize = 16 << 10;
 const ALL_BYTES_MAX: usize = 96 << 20;
-/// So many bytes tell the protocol of a connection.
+/// How many bytes tell the protocol of a connection.
 const OPENING_MAX: usize = 256;
 
 /// What a program has sent with one call.
@@ -77,7 +77,7 @@ impl Traffic {
         }
     }
 
-    /// So many more bytes of the oldest write have arrived.
+    /// Notes that this many more bytes of the oldest write have arrived.
     pub(super) fn arrived(&mut self, flow: FlowId, bytes: usize, now: Time) {
         let Some(it) = self.connections.get_mut(&(flow & !1)) else {
             return;

@@ -31,7 +31,7 @@ impl Packet {
     }
 }
 
-/// Those that are under way.
+/// The datagrams that are under way.
 #[derive(Debug, Default)]
 pub(super) struct Datagrams {
     /// By the time of arrival, and then in the order in which they were added.
@@ -73,7 +73,7 @@ impl Network {
         Ok(())
     }
 
-    /// As `udp_sendmsg`.
+    /// Sends a datagram, as Linux's `udp_sendmsg` does.
     pub(crate) fn send_datagram(
         &mut self,
         id: SocketId,

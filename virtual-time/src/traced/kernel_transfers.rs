@@ -20,7 +20,7 @@ use super::waits::{After, Answer, Awaited, Files, Wait};
 use crate::kernel_files::{errno, is_blocking, is_ready};
 use crate::{Time, time};
 
-/// So many bytes fit into any Unix socket that is writable.
+/// How many bytes fit into any Unix socket that is writable.
 const SMALL: usize = 2_048;
 /// How many bytes of a stream we move at a time.
 const PIECE: usize = 64 << 10;
@@ -256,7 +256,7 @@ impl Call<'_, '_> {
         self.block(Files::of_kernel(kind, file, event), timeout(kind, file, which))
     }
 
-    /// It blocks while the backlog of a Unix socket is full.
+    /// Connects a socket of the kernel. The call blocks while the backlog of a Unix socket is full.
     pub(super) fn connect_in_kernel(&mut self, file: &OwnedFd) -> Answer {
         let Some(timeout) = is_blocking(file)
             .then(|| socket_timeout(file, Timeout::Send).ok())

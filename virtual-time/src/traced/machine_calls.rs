@@ -21,7 +21,7 @@ const DISK: [i64; 2] = [128 << 30, 64 << 30];
 /// What each process seems to use.
 const RESIDENT_PAGES: u64 = 4_096;
 
-/// It can be resolved on any machine.
+/// A name that can be resolved on any machine.
 const HOST_NAME: &str = "localhost";
 
 /// The calls at which a thread stops only for [`amend`].

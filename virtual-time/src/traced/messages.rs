@@ -24,7 +24,7 @@ pub(super) struct Message {
     /// Where a read puts the length of the name, and the `struct msghdr` that gets its other results.
     pub(super) name_length: u64,
     pub(super) header: u64,
-    /// As for `send` and `recv`.
+    /// The flags, as for `send` and `recv`.
     pub(super) flags: i32,
     /// Whether the call works on sockets only.
     pub(super) needs_socket: bool,
@@ -38,7 +38,7 @@ impl Message {
         }
     }
 
-    /// Of `preadv2` or `pwritev2`.
+    /// The message of `preadv2` or `pwritev2`.
     pub(super) fn with_file_flags(pieces: Vec<[u64; 2]>, flags: u64) -> Message {
         let flags = if flags as i32 & libc::RWF_NOWAIT == 0 {
             0
@@ -51,7 +51,7 @@ impl Message {
         }
     }
 
-    /// Of `sendto`, which has the length of the name, or of `recvfrom`, which has the address of that.
+    /// The message of `sendto`, which has the length of the name, or of `recvfrom`, which has the address of that length.
     pub(super) fn with_name(piece: [u64; 2], flags: u64, name: [u64; 2]) -> Message {
         Message {
             name,

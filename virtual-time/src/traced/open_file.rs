@@ -10,7 +10,7 @@ use crate::network::SocketId;
 pub(super) enum Open {
     /// A regular file or a directory, which never blocks. We keep no copy, since closing that would be a call to the node's disk.
     Stored,
-    /// One whose content we make up.
+    /// A file whose content we make up.
     MadeUp,
     /// A socket that the [network](crate::network) carries.
     Carried(SocketId, Arc<OwnedFd>),
@@ -47,7 +47,7 @@ impl Kind {
 /// What may have happened to the files of a node.
 #[derive(Debug, Default)]
 pub(super) struct FileChanges {
-    /// It grows whenever a [predictable](Kind::is_predictable) file may have become ready. Until then, polling it again is in vain.
+    /// The count grows whenever a [predictable](Kind::is_predictable) file may have become ready. Until then, polling it again is in vain.
     pub(super) count: u64,
     /// Whether a file that is not predictable was ever in one of its epolls.
     pub(super) has_unpredictable: bool,

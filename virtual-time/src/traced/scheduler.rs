@@ -117,7 +117,7 @@ impl Traced {
         }
     }
 
-    /// Of the threads that can run, the one that the seed prefers. Those that poll let the others go first.
+    /// The thread that the seed prefers among those that can run. Threads that poll let the others go first.
     fn next_thread(&mut self, now: Time) -> Option<(usize, Wakeup)> {
         let round = self.messages + self.started_threads;
         let rank = |at: usize| {

@@ -27,7 +27,7 @@ impl Call<'_, '_> {
         })
     }
 
-    /// The same for a write to a socket of ours.
+    /// Ends a write to a socket of ours. A write that fails after some bytes reports those.
     pub(super) fn sent(&mut self, answer: nix::Result<Answer>) -> Answer {
         match self.transferred(answer) {
             Answer::Return(length @ 1..) => self.has_sent(length),
@@ -138,7 +138,7 @@ impl Call<'_, '_> {
         }
     }
 
-    /// As `tcp_recvmsg_locked`.
+    /// Receives from a stream, as Linux's `tcp_recvmsg_locked` does.
     fn receive_stream(&mut self, id: SocketId, file: &OwnedFd, message: &Message) -> nix::Result<Answer> {
         let (wanted, is_peek, now) = (message.length(), message.has(libc::MSG_PEEK), self.now);
         let options = &self.network()?.socket(id).options;
@@ -182,7 +182,7 @@ impl Call<'_, '_> {
         }
     }
 
-    /// As `tcp_recv_urg`.
+    /// Receives the urgent byte, as Linux's `tcp_recv_urg` does.
     fn receive_urgent(&mut self, id: SocketId, message: &Message) -> nix::Result<Answer> {
         let byte = self.network()?.change(id, |it| {
             let byte = match (

@@ -14,15 +14,15 @@ use super::state::next_stop;
 const STEPS_MAX: usize = 1_500;
 /// A loop must repeat for at least so many instructions.
 const STEPS_MIN: usize = 64;
-/// So many bytes on each side of the stack pointer belong to the state, since a loop may count there.
+/// How many bytes on each side of the stack pointer belong to the state, since a loop may count there.
 const STACK: u64 = 128;
-/// Of the processor's flags, those that instructions compute.
+/// The processor's flags that instructions compute.
 const ARITHMETIC_FLAGS: u64 = 0x8d5;
 
 pub(super) enum Probed {
     Spins,
     Computes,
-    /// It has come to a stop of another kind.
+    /// The thread has come to a stop of another kind.
     Stopped(Stop),
 }
 

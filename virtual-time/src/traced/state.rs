@@ -148,7 +148,7 @@ pub(super) struct Thread {
 #[derive(Debug)]
 pub(super) struct Process {
     pidfd: OwnedFd,
-    /// Those that it has used.
+    /// The descriptors that the process has used.
     pub(super) descriptors: BTreeMap<u32, Open>,
     pub(super) parent: i32,
     /// Its children that have ended, and may wait to be collected.
@@ -162,9 +162,9 @@ pub(super) struct Process {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum TimerId {
-    /// Of `alarm` and `setitimer`.
+    /// The timer of `alarm` and `setitimer`.
     Alarm,
-    /// Of `timer_create`.
+    /// A timer of `timer_create`.
     Posix(u32),
     /// A timerfd, by the number that we have given it.
     File(u32),

@@ -21,7 +21,7 @@ const PROCESSORS: u8 = 0b11;
 /// A thread's idle count grows by this much each time that it has used up the readings of its clock page.
 const CLOCK_IDLING: u32 = 8;
 
-/// These calls stop a thread only if the argument at the given position has one of the given values.
+/// The calls that stop a thread only if the argument at the given position has one of the given values.
 pub(super) const ONLY_WITH: &[(c_long, usize, &[i32])] = &[
     (
         libc::SYS_fcntl,

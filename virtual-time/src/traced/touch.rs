@@ -7,12 +7,12 @@ pub(super) struct Name(pub(super) u64, pub(super) u64);
 /// What a call does to the times of files, if it succeeds. Flags are those of `fstatat` or `renameat2`.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Touch {
-    /// It writes to this descriptor.
+    /// The call writes to this descriptor.
     Write(u64),
     Modify(Name, u64),
     Change(Name, u64),
     Create(Name),
-    /// It creates or empties the file whose descriptor it returns.
+    /// The call creates or empties the file whose descriptor it returns.
     Open {
         is_new: bool,
     },

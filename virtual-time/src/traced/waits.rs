@@ -44,9 +44,9 @@ pub(super) enum Answer {
     Pass,
     Return(i64),
     Wait(Wait),
-    /// It would wait in a way that we don't know.
+    /// The call would wait in a way that we don't know.
     Unknown(&'static str),
-    /// It fails with this error, though a real machine has it.
+    /// The call fails with this error, though a real machine has it.
     Refused(&'static str, nix::errno::Errno),
     /// The kernel carries it out, or the call in these registers in its place. The thread stops again at its end.
     Then(Option<Registers>, After),
@@ -57,7 +57,8 @@ pub(super) enum Answer {
 pub(super) enum After {
     Nothing,
     Close,
-    /// These three are attempts, which are repeated while they would block. A transfer goes on until it has moved so many bytes.
+    /// This variant and the next two are attempts, which are repeated while they would block. A transfer goes on until it has
+    /// moved its number of bytes.
     Lock,
     Connect,
     Transfer(usize),
@@ -92,9 +93,10 @@ pub(super) struct Wait {
 
 #[derive(Debug)]
 pub(super) enum Awaited {
-    /// It waits only for its turn, from `until` on. Its call then returns this value, or with `None` goes to the kernel.
+    /// The thread waits only for its turn, from `until` on. Its call then returns this value, or with `None` goes to the kernel.
     Turn(Option<i64>),
-    /// It waits for its next slice of time, or is stalled. Its call is handled only then, because a file that is ready now may not be ready then.
+    /// The thread waits for its next slice of time, or is stalled. Its call is handled only then, because a file that is ready
+    /// now may not be ready then.
     Slice,
     /// The end of a sleep. If a signal comes first, the time that is left goes to this address.
     Sleep(u64),
@@ -109,7 +111,7 @@ pub(super) enum Awaited {
     Sync(DelayedSync),
     /// The end of this child, or of any if it is not positive.
     Child(i32),
-    /// It has called vfork, and waits until this child starts a program or ends.
+    /// The thread has called vfork, and waits until this child starts a program or ends.
     Vfork(i32),
     /// A signal with a handler, or one of this set.
     Signal(u64),

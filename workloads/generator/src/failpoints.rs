@@ -15,7 +15,7 @@ pub const SETTING: &str = "failpoint";
 /// The setting that says how a node is restarted after a failed call.
 pub const THEN: &str = "then";
 
-/// So many of five crashes come during a rewrite, if a fault can cause one. The load alone seldom reaches those crash points.
+/// How many of five crashes come during a rewrite, if a fault can cause one. The load alone seldom reaches those crash points.
 const DURING_IN_FIVE: u32 = 3;
 /// A rewrite begins at once, so a crash waits only this long for one of its calls.
 const REWRITE_SECONDS: u32 = 3;
@@ -35,17 +35,17 @@ pub(crate) const INSTALLING: [&str; 8] = [
 /// Where a fault strikes. Mostly that is the crash point which the run most wants to visit, and this says what the node is doing.
 #[derive(Clone, Copy)]
 pub(crate) enum Aim<'a> {
-    /// It serves clients.
+    /// The node serves clients.
     Load,
     /// This fault makes it rewrite its files.
     During(&'a str),
-    /// It is about to be set up anew, as after a change of members.
+    /// The node is about to be set up anew, as after a change of members.
     Rejoining,
-    /// It has just been cut off, or begins to catch up. That is soon over.
+    /// The node has just been cut off, or begins to catch up. That is soon over.
     InSituation,
-    /// It is about to make the fsync of this number on the first file that it writes, which is as a rule its log.
+    /// The node is about to make the fsync of this number on the first file that it writes, which is as a rule its log.
     BeforeFsync(u32),
-    /// It stores a snapshot that it gets from the leader, and makes this one of [`INSTALLING`].
+    /// The node stores a snapshot that it gets from the leader, and makes this one of [`INSTALLING`].
     Installing(&'a str),
 }
 

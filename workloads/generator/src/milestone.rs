@@ -8,27 +8,27 @@ use crate::settings::Settings;
 pub enum Milestone {
     /// The cut of a node that should need a snapshot is about to end.
     CatchingUp,
-    /// That node has installed a snapshot. If it can't tell, it has caught up.
+    /// The node that was catching up has installed a snapshot. If it can't tell, it has caught up.
     CaughtUp,
     /// A node was removed. Unless it is to run on, it has lost its data.
     MemberRemoved,
     /// The cluster is about to be asked to add it.
     MemberJoining,
-    /// It was added without a vote.
+    /// The node was added without a vote.
     LearnerAdded,
-    /// It was added with a vote, or promoted.
+    /// The node was added with a vote, or promoted.
     MemberAdded,
     /// A node that was crashed or stopped runs again.
     Restarted,
     /// A node stands for election. This and the following ones are events.
     Candidate,
-    /// It has voted for another.
+    /// The node has voted for another.
     Voted,
-    /// It has become the leader.
+    /// The node has become the leader.
     Elected,
-    /// It has given up the end of its log.
+    /// The node has given up the end of its log.
     Truncated,
-    /// It has begun to use other members.
+    /// The node has begun to use other members.
     Reconfigured,
 }
 
@@ -63,7 +63,7 @@ impl Milestone {
         self >= Milestone::Candidate
     }
 
-    /// The one that a fault with these settings waits for.
+    /// The milestone that a fault with these settings waits for.
     pub fn awaited(settings: &Settings) -> Option<Milestone> {
         use Milestone::*;
         let all = [

@@ -20,41 +20,41 @@ pub const RUNS_ON: (&str, &str) = ("wipe", "at-healing");
 /// What a fault is good for. It may have several roles. One without any is still drawn at random.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FaultRole {
-    /// It cuts links. Hunts have a track for such faults, and open with one.
+    /// The fault cuts links. Hunts have a track for such faults, and open with one.
     Cut,
-    /// It is a basic way to take a node out of service. Hunts have a track for such faults.
+    /// The fault is a basic way to take a node out of service. Hunts have a track for such faults.
     Outage,
-    /// It takes a node away and does nothing else, so strategies use it to depose a leader.
+    /// The fault takes a node away and does nothing else, so strategies use it to depose a leader.
     PlainAbsence,
-    /// It asks the leader to hand over, which deposes it without an outage.
+    /// The fault asks the leader to hand over, which deposes it without an outage.
     Handover,
-    /// It is over at once, so a storm can repeat it several times a second.
+    /// The fault is over at once, so a storm can repeat it several times a second.
     Storm,
-    /// It only makes things take longer, so a little of it can be in force for a whole run.
+    /// The fault only makes things take longer, so a little of it can be in force for a whole run.
     Slowdown,
-    /// It changes the order in which the threads of a node run.
+    /// The fault changes the order in which the threads of a node run.
     ThreadStall,
-    /// It damages a file of a node, and then restarts the node.
+    /// The fault damages a file of a node, and then restarts the node.
     FileDamage,
-    /// It asks nodes to end, and restarts them when it is healed.
+    /// The fault asks nodes to end, and restarts them when it is healed.
     CleanRestart,
-    /// It is aimed at crash points, where it crashes or pauses a node.
+    /// The fault is aimed at crash points, where it crashes or pauses a node.
     AtCrashPoints,
-    /// It is a crash on disks that promise only what POSIX does.
+    /// The fault is a crash on disks that promise only what POSIX does.
     StrictCrash,
-    /// It makes a node rewrite its files at once, so a failpoint can be `during` it.
+    /// The fault makes a node rewrite its files at once, so a failpoint can be `during` it.
     Rewrite,
-    /// It has a node set up anew when it is healed, which passes crash points that nothing else does.
+    /// The fault has a node set up anew when it is healed, which passes crash points that nothing else does.
     Rejoin,
-    /// It fails the one call at its failpoint, and restarts the node when it is healed.
+    /// The fault fails the one call at its failpoint, and restarts the node when it is healed.
     FailedCall,
-    /// It closes a node to connections from the others, and leaves it its own.
+    /// The fault closes a node to connections from the others, and leaves it its own.
     Firewall,
     /// A procedure that takes the cluster back to an earlier state.
     Rewind,
     /// A node comes back with an empty disk.
     DiskLoss,
-    /// It takes the votes of members, which keep running and keep their data.
+    /// The fault takes the votes of members, which keep running and keep their data.
     Demotion,
 }
 
@@ -139,7 +139,7 @@ impl PossibleFault {
     }
 }
 
-/// Those of these faults that have this role, in their order.
+/// The faults among these that have this role, in their order.
 pub(crate) fn with_role(faults: &[PossibleFault], role: FaultRole) -> Vec<&PossibleFault> {
     faults.iter().filter(|fault| fault.is(role)).collect()
 }

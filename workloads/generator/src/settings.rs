@@ -22,7 +22,7 @@ pub enum Value {
 impl Eq for Value {}
 
 impl Value {
-    /// As a number, if it is one.
+    /// The value as a number, if it is one.
     pub fn number(&self) -> Option<f64> {
         match self {
             // Beyond 2^53 it is rounded; no setting goes that far.

@@ -20,7 +20,7 @@ use crate::{Failure, Later, Session};
 pub(crate) struct Pace {
     /// Neighbouring steps of a session go in one request.
     pub(crate) batches: bool,
-    /// So does a commit. Then an error of unknown meaning leaves its outcome open.
+    /// Whether a commit also goes in one request with its neighbouring steps. Then an error of unknown meaning leaves its outcome open.
     pub(crate) batches_commits: bool,
     /// The test case ends when errors have left only one transaction.
     pub(crate) gives_up: bool,

@@ -32,7 +32,7 @@ pub(crate) struct Server {
     /// The statements that made the present tables, if those can be used again.
     pub(crate) schema: Option<Vec<String>>,
     tables: usize,
-    /// Their rows, if known.
+    /// The rows of the present tables, if they are known.
     pub(crate) rows: Option<State>,
     made: Vec<String>,
     /// Tables that a lost session may still lock. They are dropped last.

@@ -36,7 +36,7 @@ type Tables = BTreeMap<String, Vec<Vec<Value>>>;
 #[derive(Default)]
 struct Database {
     flaw: Flaw,
-    /// It refuses a statement with any of these.
+    /// The database refuses a statement that has any of these texts.
     lacks: &'static [&'static str],
     time: u64,
     tables: Tables,

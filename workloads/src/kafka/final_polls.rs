@@ -14,7 +14,7 @@ const BATCH: usize = 32;
 const SLOW_NS: u64 = 900_000_000;
 /// How long a node may make no progress before its keys are given up. Maelstrom waits as long.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// The same for a node that has used up that patience once.
+/// How long a node may make no progress after it has used up [`PATIENCE`] once.
 const LITTLE_PATIENCE: Duration = Duration::from_secs(1);
 /// The pause after an operation that brought nothing.
 const PAUSE: Duration = Duration::from_millis(100);

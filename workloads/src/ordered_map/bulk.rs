@@ -8,7 +8,7 @@ use rand::seq::SliceRandom;
 
 use super::mix::{Mix, call};
 
-/// So many calls fill the store. Each may become a file of its own.
+/// How many calls fill the store. Each may become a file of its own.
 const FILLS: std::ops::Range<usize> = 10..25;
 /// After them, one call in so many is large.
 const LARGE_ONE_IN: u32 = 5;

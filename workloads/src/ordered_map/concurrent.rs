@@ -16,14 +16,14 @@ use crate::Parameters;
 
 const ONLY_IN_TEST_CASES: [&str; 4] = ["clear", "create-space", "drop-space", "spaces"];
 const SPACES: usize = 2;
-/// One of these is the number of keys. With few, calls conflict. With many, the store has several levels.
+/// The choices for the number of keys. With few, calls conflict. With many, the store has several levels.
 const KEYS: [usize; 3] = [6, 20, 84];
 /// After so many calls the mix changes.
 const CALLS_PER_MIX: u64 = 300;
 /// A write of several keys with an unknown outcome may take effect between any two later writes to them, and would excuse
 /// their loss. So the clients move on to keys with the next of these prefixes.
 const PREFIXES: std::ops::Range<u8> = b'e'..b'u';
-/// One in so many calls reads a key that was written at any time.
+/// One in this many calls reads a key that was written at any time.
 const OLD_KEY_ONE_IN: u32 = 20;
 const SNAPSHOTS_MAX: usize = 2;
 /// All but the first two change several keys.
@@ -40,7 +40,7 @@ pub(super) struct Concurrent {
     doubtful: BTreeSet<Value>,
     /// The snapshots that are held, and that no client is using.
     idle_snapshots: Vec<i64>,
-    /// The others, by the client that uses each.
+    /// The snapshots that are in use, by the client that uses each.
     busy_snapshots: BTreeMap<u64, i64>,
     last_snapshot: i64,
     written: BTreeSet<(Value, Value)>,
@@ -48,7 +48,7 @@ pub(super) struct Concurrent {
     races: Races,
     /// The reads that follow a restart or a race.
     due: VecDeque<Op>,
-    /// Those that are under way, by their clients. One that fails is due again.
+    /// The reads that are under way, by their clients. A read that fails is due again.
     reading: BTreeMap<u64, Op>,
     /// The reads of whole spaces that have yet to show what a restart has left. Writes wait, or they would cover up a loss.
     unread: Vec<Op>,

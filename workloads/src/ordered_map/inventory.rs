@@ -13,7 +13,7 @@ use super::keyed;
 use super::mix::{self, call};
 use super::spelling::BINARY_BOUNDS;
 
-/// So many keys are also read one by one at the end of a test case: a look-up takes other ways through a store than a scan.
+/// How many keys are also read one by one at the end of a test case, since a look-up takes other ways through a store than a scan.
 const GETS_MAX: usize = 12;
 
 /// The spaces and snapshots that exist, and the keys that were written.
@@ -31,7 +31,7 @@ pub struct Inventory {
 }
 
 impl Inventory {
-    /// That of an empty store with these functions.
+    /// The inventory of an empty store with these functions.
     pub fn new(offered: &'static [&'static str]) -> Inventory {
         Inventory {
             offered,

@@ -21,7 +21,7 @@ const FUNCTIONS: [(&str, u32, &[&str]); 7] = [
 ];
 /// Each key takes a call whenever the store is read, so there are few.
 const KEYS_MAX: usize = 8;
-/// But there is one for so many calls, or an object would outgrow what `--value-size` allows for.
+/// There is at least one key for this many calls, or an object would outgrow what `--value-size` allows for.
 const CALLS_PER_KEY: usize = 100;
 
 /// Whether these are the functions of such an object.
@@ -33,7 +33,7 @@ pub(super) fn key(at: usize) -> Value {
     Value::Str(format!("k{}", at + 1))
 }
 
-/// So many calls, on about so many keys.
+/// Draws `calls` calls on about `keys` keys.
 pub(super) fn draw(offered: &[&str], calls: usize, keys: usize, rng: &mut Random) -> Vec<Op> {
     let mut functions = FUNCTIONS.to_vec();
     functions.retain(|(f, ..)| offered.contains(f) && (STORING.contains(f) || rng.random()));

@@ -64,12 +64,12 @@ pub(super) struct Mix {
     weights: Vec<(&'static str, u32)>,
     /// In ascending order.
     keys: Vec<String>,
-    /// It is greater than all of them.
+    /// A text that is greater than all keys.
     end: &'static str,
     pattern: Pattern,
     /// Where the pattern is among the keys.
     position: usize,
-    /// It comes before every key.
+    /// The text that comes before every key.
     pub(super) prefix: String,
     last_value: i64,
 }
@@ -236,7 +236,7 @@ pub(super) fn call(f: &'static str, values: impl IntoIterator<Item = Value>) -> 
     }
 }
 
-/// So many spaces; for a store without spaces, null alone.
+/// The names of `count` spaces. A store without spaces gets null alone.
 pub(super) fn spaces(offered: &[&str], count: usize) -> Vec<Value> {
     match offered.contains(&"create-space") {
         true => (1..=count)

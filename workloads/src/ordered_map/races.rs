@@ -16,7 +16,7 @@ type Place = (Value, Value);
 struct Write {
     op: Op,
     places: BTreeSet<Place>,
-    /// Those that another write had too.
+    /// The places that another write had too.
     contested: BTreeSet<Place>,
 }
 

@@ -26,7 +26,7 @@ pub enum DrawnStep<Fault> {
 /// What a test case may ask of its store.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Offer<'a> {
-    /// Those of an ordered map, a list, a set or a register.
+    /// The functions of an ordered map, a list, a set or a register.
     pub functions: &'a [&'a str],
     /// The most bytes of a key, if long ones are allowed.
     pub longest_key: Option<usize>,
@@ -82,7 +82,7 @@ const SPACES_MAX: usize = 4;
 const SNAPSHOTS_MAX: usize = 2;
 /// The most reopens and faults before the end. They take longer than all else, and one or two suffice for most bugs.
 const RESTARTS_MAX: usize = 3;
-/// One of these is how many of a hundred steps are a call of one kind that must change nothing.
+/// The choices for how many of a hundred steps are a call of one kind that must change nothing.
 const MAINTENANCE_PERCENT: [u32; 4] = [0, 0, 4, 15];
 
 /// The steps of a test case. `fault` draws a fault, or none for a clean reopen.

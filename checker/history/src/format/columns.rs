@@ -30,7 +30,7 @@ pub(super) fn unnamed(place: usize) -> String {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Columns {
     named: Vec<(Column, String, Option<Unit>)>,
-    /// Those that mean nothing, whatever they are called: `ignore=revision`.
+    /// The columns that mean nothing, whatever they are called: `ignore=revision`.
     pub(super) ignored: Vec<String>,
     pub(super) marks: Vec<Mark>,
 }

@@ -25,7 +25,7 @@ pub(super) enum Syntax {
     Edn,
     /// A line of Jepsen's `history.txt`.
     TextLine,
-    /// The same after the prefix of a log.
+    /// A line of Jepsen's `history.txt` after the prefix of a log.
     LogLine,
 }
 

@@ -2,7 +2,7 @@
 
 use std::str::FromStr;
 
-/// Other names for functions: `get=read,put=write`.
+/// The user's names for functions, such as `get=read,put=write`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Functions {
     renamed: Vec<(String, String)>,
@@ -12,7 +12,7 @@ pub struct Functions {
 }
 
 impl Functions {
-    /// The same for functions that only the user's script knows: neither their names nor their results are interpreted.
+    /// Marks the functions as known only to the user's script: neither their names nor their results are interpreted.
     #[must_use]
     pub fn opaque(self) -> Functions {
         Functions {
@@ -30,8 +30,7 @@ impl Functions {
         }
     }
 
-    /// The same, but records that have the functions of an ordered map are read as its calls. Another model may mean other things
-    /// by those names.
+    /// Lets records that have the functions of an ordered map be read as its calls. Another model may mean other things by those names.
     #[must_use]
     pub fn or_of_map(self) -> Functions {
         Functions {

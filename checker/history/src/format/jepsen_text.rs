@@ -122,7 +122,7 @@ enum Line {
     /// An event of the nemesis, with its function.
     Nemesis(String),
     Other,
-    /// It belongs to the entry before.
+    /// The line belongs to the entry before.
     Continued,
 }
 

@@ -143,7 +143,7 @@ struct Seen {
 #[derive(Clone, Copy, Default)]
 enum Process {
     Client(u64),
-    /// It is in [`Fields::name`].
+    /// The process has a name, which is in [`Fields::name`].
     Named,
     /// No client.
     #[default]
@@ -154,7 +154,7 @@ enum Process {
 enum Kind {
     Of(EventType),
     Fault,
-    /// It is in [`Fields::odd_kind`]; of processes that are not clients, any will do.
+    /// The kind is unknown, and is in [`Fields::odd_kind`]. For processes that are not clients, any kind will do.
     #[default]
     Odd,
 }

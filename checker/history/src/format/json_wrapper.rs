@@ -10,7 +10,7 @@ use super::records::json::{Members, is_operation, may_be_operation};
 use super::{Columns, Options, ReadError, read_plain, unread, unreadable};
 use crate::History;
 
-/// Such an object is held as a whole, and may be so long.
+/// The greatest size of a wrapper object, which is held in memory as a whole.
 const BYTES_MAX: u64 = 1 << 30;
 
 /// Members that describe the test. Being the same for all operations, they can be neither a key nor an outcome.

@@ -109,7 +109,7 @@ fn read_with(mut input: &mut dyn BufRead, options: &Options) -> Result<History, 
 /// Writes one event as one line.
 ///
 /// # Errors
-/// Those of `output`.
+/// When `output` fails.
 pub fn write(mut output: impl Write, event: &Event) -> io::Result<()> {
     match event {
         Event::Op(event) => serde_json::to_writer(&mut output, event)?,

@@ -39,7 +39,7 @@ pub(super) fn is_harmless(name: &str) -> bool {
 /// One column or member.
 struct Member {
     name: String,
-    /// That of its first value.
+    /// The line of the member's first value.
     line: u64,
     /// Its values, as long as it may number the rows.
     numbers: Option<FxHashSet<Value>>,

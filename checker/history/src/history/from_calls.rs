@@ -51,7 +51,7 @@ impl Call {
         }
     }
 
-    /// It succeeded with this result.
+    /// Marks the call as having succeeded with this result.
     pub fn returned(self, result: impl Into<Value>) -> Call {
         Call {
             outcome: Outcome::Ok,
@@ -60,7 +60,7 @@ impl Call {
         }
     }
 
-    /// It failed, and certainly had no effect.
+    /// Marks the call as having failed, certainly without effect.
     pub fn failed(self) -> Call {
         Call {
             outcome: Outcome::Fail,
@@ -68,7 +68,7 @@ impl Call {
         }
     }
 
-    /// Its outcome is unknown, as after a timeout: it may have taken effect, or may do so later.
+    /// Marks the call's outcome as unknown, as after a timeout: it may have taken effect, or may do so later.
     pub fn unknown(self) -> Call {
         Call {
             outcome: Outcome::Info,

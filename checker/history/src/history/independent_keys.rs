@@ -8,11 +8,11 @@ use crate::{Operation, Outcome, PairingError, Value};
 /// What an operation looks like.
 #[derive(Clone, Copy)]
 struct Shape {
-    /// It is invoked with `[key nil]`.
+    /// Whether the operation is invoked with `[key nil]`.
     asks: bool,
     /// Whether it gave `[key value]` back, if it ended ok.
     answers: Option<bool>,
-    /// It has a key, and then one argument, or two: `[key value]`, `[key from to]`.
+    /// Whether the operation has a key, and then one argument, or two: `[key value]`, `[key from to]`.
     has_key: bool,
 }
 

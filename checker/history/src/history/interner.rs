@@ -38,7 +38,7 @@ impl Entry {
 /// All values that occur, each once.
 #[derive(Clone, Default)]
 pub(super) struct Interner {
-    /// Those but null, which has no place: the value of number n is at n - 1.
+    /// All values except null, which has no place: the value of number n is at n - 1.
     values: Vec<Value>,
     numbers: HashTable<Entry>,
     /// The numbers of small integers, or 0. Tests count their values up, so this is read in order, where a hash table misses

@@ -67,7 +67,7 @@ impl<'a> MicroOp<'a> {
         self.step.key
     }
 
-    /// The same for its value; none for a list that was read.
+    /// A number for the value, as for the key. It is `None` for a list that was read.
     #[inline]
     pub fn value_number(self) -> Option<u32> {
         self.step.number()

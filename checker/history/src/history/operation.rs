@@ -8,9 +8,9 @@ use crate::{EventType, Value};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// It happened.
+    /// The operation happened.
     Ok,
-    /// It certainly did not happen.
+    /// The operation certainly did not happen.
     Fail,
     /// Unknown: it ended in `info`, or never ended.
     Info,

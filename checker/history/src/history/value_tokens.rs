@@ -22,9 +22,9 @@ pub(crate) enum Token {
     Bool(bool),
     Int(i64),
     Text(Span),
-    /// So many values follow as its items.
+    /// A list. This many values follow as its items.
     List(u32),
-    /// So many texts follow as its keys, each before its value.
+    /// A map. This many texts follow as its keys, each before its value.
     Map(u32),
 }
 

@@ -19,9 +19,9 @@ use crate::per_key_specification::KeySpecifications;
 use crate::specification::{FailMeaning, InitialState, NilReads, Options, Specification};
 use crate::verdict::Verdict;
 
-/// So many new steps are asked for to make counterexamples small.
+/// How many new steps are asked for to make counterexamples small.
 const EXPLANATION_STEPS: u64 = 30_000;
-/// So many steps of a key are asked for again before its verdict is believed: if it is a violation, and otherwise.
+/// How many steps of a key are asked for again before its verdict is believed: for a violation, and for any other verdict.
 const REPEATS_OF_VIOLATION: usize = 1_000;
 const REPEATS: usize = 4;
 
@@ -37,7 +37,7 @@ pub trait ExternalModel: Send + Sync {
     fn initial(&self, key: Option<&Value>) -> Option<Vec<Value>>;
     /// The states after the operation with this text, or why there is none.
     fn step(&self, state: &Value, operation: &str) -> Option<Result<Vec<Value>, String>>;
-    /// The same for a state that the history may never have been in, so a model that breaks there is not to blame.
+    /// Like [`step`](Self::step), for a state that the history may never have been in. A model that breaks there is not to blame.
     fn try_step(&self, state: &Value, operation: &str) -> Option<Result<Vec<Value>, String>> {
         self.step(state, operation)
     }

@@ -17,7 +17,7 @@ use crate::unreadable_results::shown;
 
 /// After so many new steps an old one is asked for again, to catch a model that is not pure.
 const REPEAT_EVERY: usize = 64;
-/// So many steps are asked for, on all keys together, to find out what a counterexample can do without.
+/// How many steps are asked for, on all keys together, to find out what a counterexample can do without.
 const TRIES_MAX: u64 = 25_000;
 /// What an entry takes in the tables, besides its state or text.
 const ENTRY_BYTES: u64 = 96;
@@ -29,7 +29,7 @@ pub(super) struct Effort {
     pub(super) bytes: AtomicU64,
     /// The steps that no verdict rests on.
     tries: AtomicU64,
-    /// One of those got no answer. A small counterexample would be put in all orders, which such a model can't stand.
+    /// Whether one of the `tries` got no answer. A small counterexample would be put in all orders, which such a model can't stand.
     has_broken: AtomicBool,
 }
 
@@ -52,7 +52,7 @@ struct Known {
     initial: Option<Box<[u32]>>,
     /// By state and class.
     steps: FxHashMap<(u32, u32), Box<[u32]>>,
-    /// The same, in the order in which they were asked for.
+    /// The states and classes of `steps`, in the order in which they were asked for.
     asked: Vec<(u32, u32)>,
     /// Whether the search knows that several states may be possible.
     has_choices: bool,

@@ -38,7 +38,7 @@ struct Repeated {
 
 /// Why no order was found.
 enum Stuck {
-    /// These operations allow none.
+    /// The operations that allow no order.
     Operations(Vec<u32>),
     GaveUp(&'static str),
 }

@@ -74,7 +74,7 @@ impl Item {
         (peek.began.max(self.put.began), peek.ended.min(self.take.ended))
     }
 
-    /// It is taken by an operation that may have happened after `began`, or never.
+    /// Lets an operation take the item that may have happened after `began`, or never.
     pub(super) fn take_by(&mut self, operation: u32, began: Moment, peeks: &[Span]) {
         self.take.operation = operation;
         self.take.began = began;

@@ -51,7 +51,7 @@ enum CollectionStep {
     Put(u32),
     Take(u32),
     Peek(u32),
-    /// It found the collection empty.
+    /// The operation found the collection empty.
     Empty,
     /// A removal of unknown outcome: it may have taken an item, and nobody knows which.
     Remove,
@@ -158,7 +158,7 @@ struct Collection {
     steps: Vec<CollectionStep>,
     /// How many items are named.
     items: usize,
-    /// Those that were there from the beginning.
+    /// The items that were there from the beginning.
     initial: Vec<u32>,
 }
 

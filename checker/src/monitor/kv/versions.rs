@@ -7,8 +7,8 @@ use super::{Action, Strings};
 use crate::monitor::register;
 use crate::subhistory::Entry;
 
-/// Of the operations that could have supplied a piece, a guess compares only this many of the latest. That bounds its cost
-/// when one piece is written or appended very often.
+/// A guess compares only this many of the latest operations that could have supplied a piece. That bounds its cost when one piece
+/// is written or appended very often.
 const CANDIDATES_MAX: usize = 16;
 
 /// The string before any operation.
@@ -22,11 +22,11 @@ pub(super) struct Version {
     /// The write or append that made it. The initial version needs none; if any other has none, no read of it can be
     /// explained, and the judgement fails.
     pub(super) maker: Option<EntryId>,
-    /// Of the reads that show it, whole or as their beginning, the one that ended first. The initial version has none.
+    /// The read that ended first among those that show this version, whole or as their beginning. The initial version has none.
     pub(super) first_reader: Option<EntryId>,
     /// If no append was left to make it: the version that the first append of its piece made instead.
     pub(super) rival: Option<VersionId>,
-    /// It can't have existed before this: the latest invocation among its maker and the makers of its ancestors.
+    /// The version can't have existed before this time: the latest invocation among its maker and the makers of its ancestors.
     earliest: Time,
     /// When a second operation began that could have supplied one of its pieces. A read that ends then or later is ambiguous.
     ambiguous_from: Time,

@@ -73,7 +73,7 @@ struct Node {
     set: u64,
     /// How many jobs are placed or open.
     begun: u32,
-    /// Those that may come next, by their ends.
+    /// The jobs that may come next, sorted by their ends.
     open: Vec<u32>,
     /// How many reads of an absent register, and refusals of one, have taken effect.
     reads: u32,
@@ -234,7 +234,7 @@ impl Search {
         open.min(self.required.first_end(node.begun))
     }
 
-    /// The same, with the reads.
+    /// The first end among the reads and the jobs that are still to be placed, apart from the job `but`.
     fn limit(&self, node: &Node, but: u32) -> Time {
         self.first_end(node, but).min(self.reads.first_end(node.reads))
     }

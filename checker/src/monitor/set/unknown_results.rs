@@ -12,9 +12,9 @@ const SWEPT_MAX: usize = 1 << 22;
 
 /// What is known of the element.
 pub(super) enum Resolution {
-    /// It is linearizable with these operations instead, none of which is unknown.
+    /// The element is linearizable with these operations instead, none of which is unknown.
     Resolved(Vec<Operation<SwitchStep>>),
-    /// It is not linearizable, as these operations show.
+    /// The element is not linearizable, as these operations show.
     Violation(Vec<u32>),
     Unknown,
 }

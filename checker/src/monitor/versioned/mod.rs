@@ -22,17 +22,17 @@ use crate::subhistory::Entry;
 /// What an operation says of itself.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum VersionedStep {
-    /// It wrote `value`, and made `state`, if that is known.
+    /// The operation wrote `value`, and made `state`, if that is known.
     Change { state: Option<i64>, value: u32 },
-    /// It ran in one of the states `from..=to`. If it saw the value of some change, `saw` has that change's state and the value.
+    /// The operation ran in one of the states `from..=to`. If it saw the value of some change, `saw` has that change's state and the value.
     Observe {
         from: i64,
         to: i64,
         saw: Option<(i64, u32)>,
     },
-    /// It was in some other state than this one.
+    /// The operation ran in some other state than this one.
     Differ(i64),
-    /// It contradicts itself, or the initial state.
+    /// The operation contradicts itself, or the initial state.
     Never,
 }
 

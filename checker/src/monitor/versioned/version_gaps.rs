@@ -30,7 +30,7 @@ struct State {
     maker: u32,
     /// The value that an observer saw in this state, and that observer.
     saw: Option<(u32, u32)>,
-    /// Of the changes that can only have made this state, and whose value fits what was seen, the one that began first.
+    /// The change that began first among those that can only have made this state, and whose value fits what was seen.
     candidate: u32,
     /// The deadline for making this state: the earliest end of an operation that needs it, and that operation.
     needed: (u32, u32),

@@ -94,7 +94,7 @@ impl Store {
         Some(Value::Null)
     }
 
-    /// One of the things that [`Store::crashed`] lists, which are too many after a long log.
+    /// Draws one of the states that [`Store::crashed`] lists, since they are too many to list after a long log.
     pub(super) fn crash(&mut self, restart: &Value, rng: &mut impl RngExt) {
         let undone = self.unsynced.split_off(rng.random_range(0..=self.unsynced.len()));
         if let Some(first) = undone.first() {

@@ -11,7 +11,7 @@ use crate::revisions::index::{
     Condition, Entry, Key, Lease, Read, Request, RequestStep, Revision, Selection,
 };
 
-/// Of a wider selection, only the keys that are known are visited.
+/// In a selection of more keys than this, only the keys that are known are visited.
 pub(super) const VISITED_MAX: usize = 256;
 
 /// What a key holds; `None` where that is not known.
@@ -274,7 +274,7 @@ impl<'a> Store<'a> {
         require(count.is_none_or(|it| it == present || it > present && !is_known))
     }
 
-    /// These keys are absent, but for those that were found.
+    /// Requires that the keys in this range are absent, except for those that were found.
     fn lacks(&mut self, keys: Range<Key>, found: &[Entry<'_>]) -> Option<()> {
         for key in self.visited(keys) {
             if found.binary_search_by_key(&key, |it| it.key).is_err() {

@@ -279,7 +279,8 @@ impl Replay<'_, '_> {
         }
     }
 
-    /// It is a lost write if a read of the present contradicts an acknowledged write, and otherwise only a wrong read.
+    /// Reports a read that contradicts the replay. That is a lost write if a read of the present contradicts an acknowledged
+    /// write, and otherwise only a wrong read.
     fn misread(&mut self, op: OpId, read: &Read, key: Key, said: Said) {
         let cause = self.states[key as usize]
             .cause

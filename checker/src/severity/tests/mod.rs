@@ -9,7 +9,7 @@ use std::ops::Range;
 
 use crate::tests::histories;
 
-/// So many seeds, unless more or fewer are asked for.
+/// A range of `normally` seeds, unless more or fewer are asked for.
 fn seeds(from: u64, normally: u64) -> Range<u64> {
     from..from + histories(normally)
 }

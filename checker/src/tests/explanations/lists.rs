@@ -4,7 +4,7 @@ use partita_history::Value;
 
 use super::{story, told_from};
 
-/// The same of one with too many operations for that.
+/// The story of a violation that has too many operations for all their orders to be tried.
 fn story_of_many(model: &str, name: &str, events: &str) -> String {
     let anomaly = told_from(model, Value::Null, events);
     assert!(!anomaly.confirmed);

@@ -64,7 +64,7 @@ fn snapshot(state: &State) -> String {
     format!(r#""snapshot":[{},0]"#, state.compacted)
 }
 
-/// So many entries at the end of the log.
+/// The last `count` entries of the log, as a member of a trace's line.
 fn entries(state: &State, count: usize) -> String {
     let ballot = state.accepted.map_or(0, term);
     let commands = &state.log[state.log.len() - count..];

@@ -21,7 +21,7 @@ pub struct OpenRaftNode {
     tasks: Tasks,
     writes: PendingWrites,
     network: Network,
-    /// It is empty until the library has started, which may take a write.
+    /// The server is missing until the library has started, which may take a write.
     server: Arc<OnceLock<Server>>,
     resets_calls: bool,
 }

@@ -76,7 +76,7 @@ impl Replica {
             .insert((raft.raft_log.last_index(), raft.term), request);
     }
 
-    /// Another leader may still commit the entries of these requests.
+    /// Answers the waiting requests as unknown, since another leader may still commit their entries.
     pub fn abandon_requests(&mut self) {
         let waiting = std::mem::take(&mut self.waiting).into_values();
         for request in waiting.chain(self.changing.take()) {

@@ -309,7 +309,7 @@ fn seconds(text: &str) -> Result<u64, String> {
     with_unit(text, "s")
 }
 
-/// The same, from a number of milliseconds.
+/// A time in milliseconds, from a number of milliseconds or a time with a unit.
 fn milliseconds(text: &str) -> Result<u64, String> {
     with_unit(text, "ms")
 }

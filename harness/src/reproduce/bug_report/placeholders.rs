@@ -6,7 +6,7 @@ use partita_stored_run::secrets::Secrets;
 pub(super) struct Placeholders<'a> {
     secrets: &'a Secrets,
     values: Vec<String>,
-    /// One for each value.
+    /// What the reader must give for each of the `values`.
     pub(super) asked: Vec<Asked>,
 }
 

@@ -30,7 +30,7 @@ impl StoredPlan {
         Ok(StoredPlan(request))
     }
 
-    /// The same with the run's own copies of the scripts, wherever they were when it was made.
+    /// Points the plan at the run's own copies of the scripts, wherever they were when the run was made.
     pub(super) fn with_scripts_of(mut self, run: &StoredPlan) -> StoredPlan {
         for ((_, path), (_, copy)) in self.0.scripts_mut().zip(run.0.scripts()) {
             copy.clone_into(path);

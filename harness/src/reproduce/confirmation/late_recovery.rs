@@ -75,7 +75,7 @@ pub(super) fn doubt(it: &Confirmation<'_>) -> Option<Doubt> {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Repeats {
     recovered: u64,
-    /// Those that broke, were cut short, or could not check the recovery.
+    /// How many repeats broke, were cut short, or could not check the recovery.
     open: u64,
 }
 

@@ -25,7 +25,7 @@ const LENGTHS: [usize; 3] = [40, 160, 2_000];
 const GAPS: [usize; 2] = [13, 47];
 const CRASHES: usize = 6;
 const MS: u64 = 1_000_000;
-/// So many later calls follow, since a failpoint may come later than it did. They may all be reads, so as many puts are added.
+/// How many later calls follow, since a failpoint may come later than it did. They may all be reads, so as many puts are added.
 const AFTERWARDS: usize = 30;
 /// Most test cases leave out earlier reads, since they read all after each restart. One keeps them, as a read may fill a cache.
 const LAST_READS_MS: u64 = 30;
@@ -37,9 +37,9 @@ enum Aim {
     AtRestart,
     /// Between two calls, where it struck. Most bugs need no more, and the call to the disk may not come in a short test case.
     BetweenCalls,
-    /// It begins to wait just before it struck.
+    /// The fault begins to wait just before the point where it struck in the run.
     NextCall,
-    /// It counts calls as it did.
+    /// The fault counts calls as it did in the run.
     AsPlanned,
 }
 
@@ -136,7 +136,7 @@ fn test_cases(plan: &Plan, found: &Sighting) -> anyhow::Result<Vec<Plan>> {
     Ok(ends.chain(often).filter_map(test_case).collect())
 }
 
-/// So many of the last steps, and the numbers of their starts.
+/// The last `length` steps, and the numbers of their starts.
 fn end(all: &[TestCaseStep], length: usize) -> (Vec<TestCaseStep>, Vec<usize>) {
     let from = all.len().saturating_sub(length);
     let left = |at| if at < from { 0 } else { usize::MAX };

@@ -26,11 +26,11 @@ use crate::run::subprocess::{self, FinishedRun};
 use crate::triage::signature::Signature;
 
 const REPEATS: &str = RunFile::Repeats.name();
-/// So many other seeds tell how well a pinned plan can test a fix.
+/// How many other seeds are run to tell how well a pinned plan can test a fix.
 const OTHER_SEEDS: u64 = 4;
 /// A plan with more faults has no cause that a sentence could tell.
 const CAUSES_MAX: usize = 4;
-/// So many runs without a fault must pass, if there is time for them.
+/// How many runs without a fault must pass, if there is time for them.
 const CONTROLS: u64 = 2;
 
 /// How often the plan of this small run has failed with other seeds.

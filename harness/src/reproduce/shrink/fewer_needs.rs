@@ -62,7 +62,7 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    /// Of many calls and variables few matter, so they go in groups.
+    /// Leaves out calls and variables. Few of them matter, so they go in groups.
     pub(super) fn less_load(&mut self) -> anyhow::Result<()> {
         let plan = self.plan().clone();
         let (load, faults): (Trigger, Trigger) =

@@ -6,7 +6,7 @@ use partita_nemesis::fault::Fault;
 use super::plan_reductions::{changed, with_nodes};
 use crate::plan::Plan;
 
-/// Of more nodes than these, only the first ones are considered.
+/// In a larger cluster, only this many of the first nodes are considered.
 const CHOICES_MAX: usize = 9;
 
 /// At most `most` different plans with this many nodes. They differ in the nodes that stay, and the first keep the most faults.

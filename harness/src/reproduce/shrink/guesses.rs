@@ -71,13 +71,13 @@ impl<'a> FailedPlan<'a> {
         })
     }
 
-    /// Only these faults, at the times at which they came. The load ends soon after them and the contradicted operation: final
-    /// reads can show what is lost by then.
+    /// The plan with only these faults, at the times at which they came. The load ends soon after them and the contradicted
+    /// operation: final reads can show what is lost by then.
     pub(super) fn in_place(self, ids: &[u64]) -> Option<Plan> {
         self.only(ids, false, u64::MAX)
     }
 
-    /// Only these faults, without long stretches in which none is in force.
+    /// The plan with only these faults, and without long stretches in which none is in force.
     pub(super) fn compressed(self, ids: &[u64]) -> Option<Plan> {
         // Listed requests have their own times.
         self.only(ids, self.plan.requests.is_none(), u64::MAX)

@@ -100,7 +100,7 @@ pub(crate) fn shrink(
     shrink_to(&first.signature, None, plan, options, report)
 }
 
-/// The same for any of its violations. For `known`, see [`Search::known`].
+/// Like [`shrink`], for any one of the run's violations. For `known`, see [`Search::known`].
 pub(crate) fn shrink_to(
     signature: &Signature,
     known: Option<&[Trigger]>,

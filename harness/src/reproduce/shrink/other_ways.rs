@@ -17,9 +17,9 @@ use crate::plan::{Plan, TestCaseStep, failpoints, is_crash};
 use crate::triage::signature::Signature;
 use crate::triage::trigger::{Need, Trigger};
 
-/// So many puts stand in for a maintenance call.
+/// The numbers of puts that stand in for a maintenance call.
 const FILLS: [usize; 2] = [8, 32];
-/// Their values begin here, above those of any step.
+/// The values of those puts begin here, above the values of any step.
 const FILL_VALUES: i64 = 2_000_000;
 /// Each maintenance call is tried in place of so many single puts.
 const PUTS_REPLACED: usize = 5;

@@ -54,7 +54,7 @@ fn length_ms(hit: &Hit) -> u64 {
 }
 
 impl<'a> FailedPlan<'a> {
-    /// Those of faults that can be pinned, in the order of time.
+    /// The hits of faults that can be pinned, in the order of time.
     pub(super) fn hits(self) -> impl DoubleEndedIterator<Item = &'a Hit> {
         let faults = BTreeSet::from_iter(
             self.plan
@@ -69,7 +69,7 @@ impl<'a> FailedPlan<'a> {
             .filter(move |it| it.event.is_some() && faults.contains(&it.fault) && ms(it.at_us) <= until)
     }
 
-    /// One of each kind, the likeliest cause first.
+    /// One hit of each kind, the likeliest cause first.
     pub(super) fn suspects(self) -> Vec<&'a Hit> {
         let longest = self.hits().map(length_ms).max().unwrap_or(0);
         let weight = |hit: &Hit| match &hit.what {

@@ -22,7 +22,7 @@ pub(super) fn changed(plan: &Plan, change: impl FnOnce(&mut RunRequest)) -> Opti
     Plan::of(request).ok()
 }
 
-/// The same faults in another run. 0 leaves the seed as it is.
+/// The plan with the same faults and another seed. If `more` is 0, the seed stays as it is.
 pub(super) fn with_seed(plan: &Plan, more: u64) -> Option<Plan> {
     changed(plan, |it| it.seed = Some(plan.seed ^ more))
 }

@@ -7,7 +7,7 @@ use crate::plan::Plan;
 pub(crate) enum Progress<'a> {
     /// All runs that follow take at most this long.
     Begins(Duration),
-    /// So many of the faults had not struck when the violation was certain, and are left out without a search.
+    /// This many faults had not struck when the violation was certain, and are left out without a search.
     Trimmed { faults: usize, of: usize },
     /// More runs begin: for what, after how many, and the smallest plan so far.
     Status {

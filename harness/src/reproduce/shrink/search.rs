@@ -15,7 +15,7 @@ use crate::plan::{Plan, RunRequest, failpoints, variables};
 use crate::triage::signature::Signature;
 use crate::triage::trigger::Trigger;
 
-/// So many groups of a list are proposed at a time: each is a whole plan, and all are outdated once one has failed.
+/// How many groups of a list are proposed at a time. Each is a whole plan, and all are outdated once one has failed.
 pub(super) const GROUPS: usize = 8;
 
 pub(super) struct Search<'a, 'b> {

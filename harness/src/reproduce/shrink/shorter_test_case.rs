@@ -18,11 +18,11 @@ use crate::plan::{Plan, TestCaseStep};
 const SEEDS: u64 = 32;
 /// A fault that draws its damage gets at most so many other seeds in a smaller test case.
 const DRAWS_MAX: u64 = 12;
-/// So many steps or writes are always tried one by one.
+/// Up to this many steps or writes are always tried one by one.
 const FEW: usize = 24;
 /// More are not split into as many groups as this. A bug that has needed half as many groups probably needs their bulk.
 const GROUPS_MAX: usize = 16;
-/// So many large batches are shrunk one by one.
+/// How many large batches are shrunk one by one.
 const BATCHES_MAX: usize = 4;
 
 const FEWER_STEPS: &str = "trying fewer steps";
@@ -32,7 +32,7 @@ const FEWER_STEPS: &str = "trying fewer steps";
 enum Grain {
     /// Large ones, and smaller ones as long as there are few.
     Coarse,
-    /// Those of at most this size, down to single items.
+    /// Groups of at most this size, down to single items.
     Fine(usize),
 }
 

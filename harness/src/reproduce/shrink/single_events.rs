@@ -6,7 +6,7 @@ use super::pins::has_events;
 use super::plan_reductions::{changed, with_seed};
 use super::search::Search;
 
-/// So many kinds of events are tried, in so many plans.
+/// How many kinds of events are tried, and in how many plans at most.
 const KINDS_MAX: usize = 5;
 const PLANS_MAX: usize = 16;
 

@@ -24,12 +24,12 @@ const BROKEN_MAX: u32 = 3;
 /// What came of one run.
 pub(super) enum Tried {
     Fails(Sighting),
-    /// It has another violation, in this directory.
+    /// The run has another violation, in this directory.
     FailsOtherwise(PathBuf),
     Passes,
-    /// It has no verdict, so it is no evidence that the plan passes; with the reason.
+    /// The run has no verdict, for this reason. So it is no evidence that the plan passes.
     Broke(String),
-    /// It was not begun, or was cut short.
+    /// The run was not begun, or was cut short.
     NoTime,
 }
 
@@ -112,7 +112,7 @@ struct Record {
 #[derive(Default)]
 pub(crate) struct Totals {
     pub(crate) tally: Tally,
-    /// Those of them that were single test cases.
+    /// The runs that were single test cases.
     pub(super) test_cases: Tally,
     /// The directories of those that had only another violation.
     pub(crate) others: Vec<PathBuf>,
@@ -206,7 +206,7 @@ impl<'a> Trials<'a> {
                 .any(|it| it.tally.runs > 0)
     }
 
-    /// Those of these plans that fail the same way in one run. The best stays as it is.
+    /// Keeps the plans that fail the same way in one run. The best plan stays as it is.
     pub(super) fn failing(&mut self, mut plans: Vec<Plan>) -> Vec<Plan> {
         let batches = plans.chunks(self.runner.jobs());
         let tried = batches

@@ -19,7 +19,7 @@ use crate::run::observe::traffic;
 
 /// Its folder, unless it belongs to a case.
 pub(crate) const FOLDER: &str = "small-run";
-/// So many of the last steps stand at the top of the report.
+/// How many of the last steps stand at the top of the report.
 const STEPS_MAX: usize = 30;
 
 /// Copies a failing run of a shrunk plan to `folder`, and writes its cause and its report. Returns the path of that.

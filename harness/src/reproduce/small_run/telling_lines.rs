@@ -69,7 +69,8 @@ pub(super) fn find(run: &Run, passed: &BTreeMap<u64, Vec<PathBuf>>, moments: &[i
     masked.collect()
 }
 
-/// Of all nodes together, since another one may lead in another run. None unless all logs could be read.
+/// The templates of the log lines of all nodes together, since another node may lead in another run. It is `None` unless all logs
+/// could be read.
 fn templates(runs: &[PathBuf], nodes: &[String]) -> Option<BTreeSet<String>> {
     let mut all = BTreeSet::new();
     for run in runs {

@@ -122,7 +122,7 @@ pub(crate) struct Clients {
     pub(super) factory: ClientFactory,
     /// How many work at a time.
     pub(super) concurrency: u32,
-    /// Those that were created before the run's clock started.
+    /// The clients that were created before the run's clock started.
     pub(super) ready: Mutex<ByProcess>,
     pub(super) operations: Operations,
     /// Only a control records them.

@@ -35,7 +35,7 @@ const NEVER_WRITTEN: i64 = 999_999;
 /// One lock covers all of that, so that the generator and the checker see events in the order of the history.
 pub(crate) struct Operations {
     recorder: Arc<Recorder>,
-    /// If not, all keys of the workload mean the target's only object.
+    /// Whether the target has keys. If not, all keys of the workload mean the target's only object.
     has_keys: bool,
     /// One client always knows the value, so a control has to ask for refusals on purpose.
     provokes_refusals: bool,
@@ -52,7 +52,7 @@ struct Inner {
     /// Until the load ends, if it has any.
     cold_keys: Option<ColdKeys>,
     pace: Pace,
-    /// They replace the pace during a load in virtual time.
+    /// The times of requests, which replace the pace during a load in virtual time.
     request_times: Option<RequestTimes>,
     seed: u64,
     rng: Random,

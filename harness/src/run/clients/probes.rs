@@ -21,7 +21,7 @@ use crate::plan::Plan;
 use crate::run::lock;
 use crate::run::observe::recorder::Recorder;
 
-/// So many probes begin at each node within the promised time.
+/// How many probes begin at each node within the promised time.
 const PROBES_IN_LIMIT: u32 = 8;
 const PERIOD_MIN: Duration = Duration::from_millis(10);
 const ERROR_MAX: usize = 200;

@@ -160,7 +160,7 @@ mod tests {
     const ISOLATED: [&str; 4] = ["n1>n2", "n2>n1", "n1>n3", "n3>n1"];
     const SECOND: u64 = 1_000_000_000;
 
-    /// For one fault of two seconds.
+    /// The reactions to one fault of two seconds.
     fn reactions(load: &str) -> Reactions {
         let fault = json!({
             "id": 0, "at_ms": 0, "for_ms": 2000, "fault": "partition", "shape": "", "seed": 0, "settings": {"load": load},

@@ -22,7 +22,7 @@ use crate::run::virtual_time::guided_faults;
 const GRACE: Duration = Duration::from_secs(1);
 
 pub(crate) struct PausedClock {
-    /// It runs the test.
+    /// The runtime that runs the test.
     pub(crate) runtime: Runtime,
     follower: Arc<Mutex<Follower>>,
     are_abandoned: watch::Sender<bool>,

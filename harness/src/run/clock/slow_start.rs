@@ -12,7 +12,7 @@ const TELL_EVERY: Duration = Duration::from_secs(5);
 
 pub(super) struct SlowStart<'a> {
     progress: &'a Progress,
-    /// It counts processor time, so that a busy machine does not end a run that an idle one completes.
+    /// The limit counts processor time, so that a busy machine does not end a run that an idle one completes.
     limit: Duration,
     remedy: &'static str,
     spent_before: Duration,

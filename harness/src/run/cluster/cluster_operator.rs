@@ -33,11 +33,11 @@ const ATTEMPTS: usize = 10;
 /// Builds the commands that start the nodes of a run.
 pub(crate) struct Launcher {
     pub(crate) target: ClusterTarget,
-    /// The same for a node's later starts in turn, if variables change.
+    /// The targets for a node's later starts in turn, if variables change.
     pub(crate) later_targets: Vec<ClusterTarget>,
     pub(crate) programs: Programs,
     pub(crate) nodes: Arc<Vec<Node>>,
-    /// The same with the addresses that they have now. Only those for peers can change.
+    /// The nodes with the addresses that they have now. Only the addresses for peers can change.
     pub(crate) current_nodes: Mutex<Vec<Node>>,
     /// The run directory.
     pub(crate) directory: PathBuf,
@@ -55,7 +55,7 @@ pub(crate) struct Launcher {
 /// The restores and forced new clusters so far.
 #[derive(Default)]
 pub(crate) struct Rewinds {
-    /// It is there once the load begins.
+    /// The recorder is there once the load begins.
     pub(super) recorder: Option<Arc<Recorder>>,
     /// Whether one has begun and not ended.
     pub(super) is_open: bool,
@@ -197,7 +197,7 @@ pub(super) fn start_in_turn(
 
 /// The operator of a cluster.
 pub(crate) struct Operator {
-    /// It is replaced when a node moves.
+    /// The administrator is replaced when a node moves.
     administrator: Mutex<Option<Arc<dyn Administrator>>>,
     may_truncate_logs: bool,
     absences: Option<Absences>,

@@ -32,7 +32,7 @@ use crate::run::observe::recorder::Recorder;
 
 /// How often nodes are asked: several times within an election timeout.
 const PERIOD: Duration = Duration::from_millis(200);
-/// So many characters of an error are recorded.
+/// How many characters of an error are recorded.
 const ERROR_MAX: usize = 200;
 
 /// Asks the nodes for their status, and keeps what it learns.
@@ -499,7 +499,7 @@ fn checksum_events(sums: ByGroup<Checksum>) -> impl Iterator<Item = Event> {
         .map(|(group, sum)| Event::Checksum(sum).in_group(&group))
 }
 
-/// That of a node with named groups says only whether it answered.
+/// The metric for a node's answer. For a node with named groups, it says only whether the node answered.
 fn metric(time: u64, node: &str, answer: &Answer) -> Metric {
     let bare = Metric {
         time,

@@ -159,7 +159,7 @@ struct Tries<'a> {
     cluster: &'a Cluster,
     /// Padded values go to the node that has last stored a number.
     node: usize,
-    /// That of the last one.
+    /// The number of the last trial.
     number: i64,
 }
 
@@ -210,7 +210,7 @@ impl Tries<'_> {
 struct Trial {
     client: Box<dyn Client>,
     object: &'static str,
-    /// Those that the workload calls.
+    /// The functions that the workload calls.
     functions: &'static [&'static str],
     key: Option<Value>,
     /// The object's name within a transaction.

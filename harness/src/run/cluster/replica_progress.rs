@@ -7,7 +7,7 @@ use partita_target::ByGroup;
 #[derive(Clone, Debug)]
 pub(crate) struct Progress {
     groups: ByGroup<ReplicaProgress>,
-    /// That of a group which no node has shown.
+    /// The progress of a group that no node has shown.
     blank: ReplicaProgress,
 }
 

@@ -329,7 +329,7 @@ pub(crate) struct LiveCluster {
     pub(crate) status: Arc<StatusPoller>,
     pub(crate) clients: Arc<Clients>,
     pub(crate) recorder: Arc<Recorder>,
-    /// Those that were given before the load.
+    /// The lists of members that the nodes gave before the load.
     pub(crate) first_members: ByGroup<MemberLists>,
     /// How the trial of large values went, if there was one.
     pub(crate) large_values: Option<CheckOutcome>,

@@ -16,7 +16,7 @@ use super::cluster_operator::Launcher;
 use super::setup::RunContext;
 use crate::registry::target_and_fault_lookup::folder_of_definition;
 
-/// So many entries of a folder and its subfolders are looked at.
+/// How many entries of a folder and its subfolders are looked at.
 const ENTRIES_MAX: usize = 5_000;
 const NAMED_MAX: usize = 3;
 

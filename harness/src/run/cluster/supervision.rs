@@ -213,7 +213,7 @@ pub(super) fn with_processes(
     })
 }
 
-/// Such a target has no checksums and no positions, so there is nothing else to pass on.
+/// The observer that [`with_processes`] makes. Its target has no checksums and no positions, so there is nothing else to pass on.
 struct WithProcesses {
     observer: Box<dyn Observer>,
     cluster: Weak<Cluster>,

@@ -28,7 +28,7 @@ pub(crate) enum Fate {
     Removed {
         bytes: u64,
     },
-    /// It stays, because Partita has not made this file in it.
+    /// The directory stays, because Partita has not made this file in it.
     Holds(PathBuf),
 }
 

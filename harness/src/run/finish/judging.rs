@@ -23,7 +23,7 @@ const ONLINE_CHECKER_WAIT: Duration = Duration::from_secs(2);
 
 /// A verdict whose explanation may still be in the making.
 pub(crate) struct Judging {
-    /// The latest that the judge has said.
+    /// The latest verdict that the judge has given.
     pub(crate) verdict: Judgement,
     pub(crate) history: Arc<History>,
     explained: Option<oneshot::Receiver<Judgement>>,

@@ -20,14 +20,14 @@ const ARROWS_MAX: usize = 60;
 /// How far back the drawing may begin: longer than it takes to send that many.
 const WINDOW_US: u64 = 2_000_000;
 
-/// The same two in virtual time, where messages that only repeat themselves are left out.
+/// The limits of arrows and of time in virtual time, where messages that only repeat themselves are left out.
 const VIRTUAL_ARROWS_MAX: usize = 150;
 const VIRTUAL_WINDOW_US: u64 = 10_000_000;
 
 /// How long after its addition the messages with an element are followed, and how long each may take to arrive.
 const SPREAD_US: u64 = 5_000_000;
 
-/// So many lanes fit on a page.
+/// How many lanes fit on a page.
 const LANES_SHOWN: usize = 7;
 
 /// How many sendings and arrivals the diagram of a run's start has. A browser still opens that at once.

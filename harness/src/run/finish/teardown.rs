@@ -25,11 +25,11 @@ pub(crate) const STOP_LIMIT: Duration = Duration::from_secs(30);
 
 /// In so many last lines of the log of a node that did not recover, a panic is looked for.
 const PANIC_LINES: usize = 500;
-/// So far back the end of a process is looked for. The node may have been started again after it.
+/// How far back in a log the end of a process is looked for. The node may have been started again after it.
 const TRACE_BYTES: u64 = 8 << 20;
-/// So many characters of a line of a log are quoted.
+/// How many characters of a log line are quoted.
 const QUOTE_WIDTH: usize = 300;
-/// So many of the exits that faults explain are shown with the verdict.
+/// How many of the exits that faults explain are shown with the verdict.
 const EXCUSED_MAX: usize = 3;
 
 /// Records which nodes have exited or panicked, and the errors in their logs. What they do later is no part of the test.

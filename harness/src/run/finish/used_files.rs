@@ -28,7 +28,7 @@ pub(crate) struct UsedFiles {
     pub(crate) directory: PathBuf,
     /// The nodes' program, unless that is Partita, is named by the plan, or is not on this machine.
     pub(crate) program: Option<PathBuf>,
-    /// Those that the definition names.
+    /// The files that the definition names.
     pub(crate) named: BTreeSet<PathBuf>,
     /// The CRC-32 of each file; none if it changed during the run.
     pub(crate) crc32: BTreeMap<PathBuf, Option<u32>>,

@@ -61,7 +61,7 @@ impl RunLoad for Clients {
     }
 }
 
-/// Also returns the number of the next process.
+/// Runs the clients under the faults. Returns the load, and the number of the next process.
 async fn work_under_faults(
     run: &RunContext<'_>,
     live: &LiveCluster,

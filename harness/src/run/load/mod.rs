@@ -36,7 +36,7 @@ pub(super) trait RunLoad {
 #[derive(Default)]
 pub(super) struct Applied {
     pub(super) load: evidence::Load,
-    /// That of a load which recovers by itself.
+    /// The evidence of the recovery, if the load recovers by itself.
     pub(super) recovery: Recovery,
     /// The first process number for the final reads; `None` if the load has made its own.
     pub(super) final_reader: Option<u64>,

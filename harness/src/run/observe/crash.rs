@@ -11,7 +11,7 @@ use crate::text::log_templates::error_template;
 /// The signals with which a user or a service manager ends a job.
 const ENDING: [Signal; 3] = [Signal::SIGHUP, Signal::SIGINT, Signal::SIGTERM];
 
-/// So many characters of each line of a stack trace are kept.
+/// How many characters of each line of a stack trace are kept.
 const STACK_WIDTH: usize = 300;
 
 pub(crate) fn is_ending(signal: i32) -> bool {

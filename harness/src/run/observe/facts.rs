@@ -30,7 +30,7 @@ impl Facts {
         lock(&self.0).clone()
     }
 
-    /// Also with those that came after its verdict.
+    /// Adds all facts to a summary, including those that came after its verdict.
     pub(crate) fn added_to(&self, mut summary: Summary) -> Summary {
         summary.facts.extend(self.all());
         summary

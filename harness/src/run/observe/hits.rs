@@ -14,7 +14,7 @@ use partita_stored_run::secrets;
 use super::seen::TimeZero;
 use crate::wire::{self, peers::Decoder};
 
-/// So many words of a log line or a request make an event. More would often be data, or change with the next edit.
+/// How many words of a log line or a request make an event. More would often be data, or change with the next edit.
 const WORDS_MAX: usize = 4;
 const REPLY_WORDS_MAX: usize = 3;
 /// What loggers put around a message.
@@ -237,7 +237,7 @@ pub(crate) fn write(
     Ok(RunFile::Hits.write(run, lines.collect::<anyhow::Result<String>>()?)?)
 }
 
-/// Those of a run.
+/// Reads the hits of a run.
 pub(crate) fn read(run: &Path) -> Vec<Hit> {
     partita_stored_run::read_records(&RunFile::Hits.of(run), &mut Vec::new()).unwrap_or_default()
 }

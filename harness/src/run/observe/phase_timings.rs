@@ -14,7 +14,7 @@ pub(crate) struct Timings(Arc<Inner>);
 struct Inner {
     /// When the command was given.
     began: Instant,
-    /// The same by the wall clock.
+    /// When the command was given, by the wall clock.
     started: SystemTime,
     phases: Mutex<Vec<Phase>>,
 }

@@ -28,9 +28,9 @@ const TICKS_OF_ROUND: u32 = 5;
 const ROUNDS_OF_SAMPLE: u64 = 2;
 /// A round is starved if a timer or a sync has waited so long in it. The shortest usual election timeout is 150 ms.
 const STARVED: Duration = Duration::from_millis(125);
-/// It also is if a node's thread has waited for a processor during this share of it. Many short waits only make a node slower.
+/// A round is also starved if a node's thread has waited for a processor during this share of it. Many short waits only make a node slower.
 const WAITED_SHARE: f64 = 0.8;
-/// But not if the node has run for this share of it: then its threads have waited for each other.
+/// A round is not starved by such waits if the node has run for this share of it, since its threads have then waited for each other.
 const RAN_SHARE: f64 = 0.5;
 /// No load makes a timer this late.
 const STANDSTILL: Duration = Duration::from_secs(3);
@@ -39,7 +39,7 @@ const STANDSTILL: Duration = Duration::from_secs(3);
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct HostStalls {
     pub(crate) starved: Vec<Range<u64>>,
-    /// Those of them in which not even a timer came.
+    /// The times among `starved` in which not even a timer came.
     pub(crate) standstills: Vec<Range<u64>>,
     /// By node: when it had no process.
     pub(crate) down: BTreeMap<usize, Vec<Range<u64>>>,

@@ -8,9 +8,9 @@ use partita_target::internal::stack_trace::{FUNCTIONS, is_own};
 pub(super) const SIGNS: [&str; 3] = ["WARNING: DATA RACE", "Sanitizer: ", UNDEFINED];
 pub(super) const UNDEFINED: &str = ": runtime error: ";
 const END: &str = "==================";
-/// With these, a sanitizer tells of its own trouble, such as a limit that a fault has set.
+/// The words with which a sanitizer tells of its own trouble, such as a limit that a fault has set.
 const OWN_TROUBLE: [&str; 4] = ["out of memory", "out-of-memory", "failed", "memory layout"];
-/// It also comments on a signal that kills the node anyway.
+/// The signals that kill a node anyway, and on which a sanitizer also comments.
 pub(super) const SIGNALS: [&str; 5] = ["SEGV", "BUS", "ABRT", "FPE", "ILL"];
 /// The frames of the sanitizers themselves and of the C library have one of these.
 const RUNTIME: [&str; 11] = [
@@ -29,7 +29,7 @@ const RUNTIME: [&str; 11] = [
 const SOURCES: [&str; 14] = [
     "c", "h", "cc", "hh", "cpp", "hpp", "cxx", "hxx", "c++", "inc", "inl", "ipp", "tcc", "C",
 ];
-/// So many stacks are quoted, each up to so many of its own functions. A race has two accesses.
+/// How many stacks are quoted, each up to [`FUNCTIONS`] of the program's own functions. A race has two accesses.
 const STACKS: usize = 2;
 
 /// Whether a sanitizer has ended the program whose last line in this log was `line`.

@@ -22,7 +22,7 @@ const ARROWS_MAX: usize = 150;
 const PAUSE: i64 = 1_000_000;
 /// The file keeps the last messages that fit into so many bytes.
 const FILE_BYTES_MAX: usize = 32 << 20;
-/// So many characters are kept of a command, and of the fields of a message.
+/// How many characters are kept of a command, and of the fields of a message.
 const COMMAND_MAX: usize = 200;
 const LABEL_MAX: usize = 1_000;
 

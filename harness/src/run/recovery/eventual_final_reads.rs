@@ -29,7 +29,7 @@ const PATIENCE_MIN: Duration = Duration::from_secs(10);
 const CHANGING_FACTOR: u32 = 3;
 /// The pause before the first round, and after a failed read. Pauses between rounds double, up to [`PAUSE_MAX`].
 const PAUSE_MIN: Duration = Duration::from_millis(250);
-/// Also the pause before the round that confirms convergence.
+/// The longest pause between two rounds. It is also the pause before the round that confirms convergence.
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 /// How often idle workers look for work, and the end of a round is looked for.
 const TICK: Duration = Duration::from_millis(20);
@@ -67,9 +67,9 @@ struct NodeState {
     given: BTreeSet<(usize, u64)>,
     /// When it last answered, or the round began.
     heard: Instant,
-    /// It is not asked before this time, because a read failed.
+    /// The node is not asked before this time, because a read failed.
     rests_until: Instant,
-    /// It is no longer asked, because it answered nothing for too long.
+    /// Whether the node is no longer asked, because it answered nothing for too long.
     is_silent: bool,
 }
 
@@ -81,9 +81,9 @@ type Seen = (Vec<Vec<Option<u64>>>, u64);
 enum End {
     /// The nodes that answer were first seen to have converged after this time.
     Converged(Duration),
-    /// They have not, and show nothing new any more.
+    /// The nodes have not converged, and show nothing new any more.
     Apart,
-    /// They have not, and the last round still brought something new.
+    /// The nodes have not converged, and the last round still brought something new.
     Changing,
     /// There was to be only one, and the check of the history judges it.
     ReadOnce,
@@ -243,7 +243,7 @@ impl Generator for Rounds {
     }
 }
 
-/// The same for lists that differ only in their order, because that is how sets are read.
+/// A hash that ignores the order of a list's items, because sets are read as lists in any order.
 fn hash(value: &Value) -> u64 {
     if let Value::List(items) = value {
         return items.iter().map(hash).fold(0, u64::wrapping_add);

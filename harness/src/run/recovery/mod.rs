@@ -320,9 +320,9 @@ async fn work_for(live: &LiveCluster, next: u64, limit: Duration) -> anyhow::Res
 
 /// Why final reads end before all are answered.
 enum Unfinished {
-    /// Their time is up.
+    /// The time for the final reads is up.
     Late,
-    /// They poll, and have waited long enough. Whether the nodes caught up is for the check of the history to say.
+    /// The final reads poll, and have waited long enough. Whether the nodes caught up is for the check of the history to say.
     Polled,
     /// The verdict is certain, and no read succeeds.
     Stalled,

@@ -312,7 +312,7 @@ async fn record_checksums(live: &LiveCluster, deadline: Instant) -> Option<()> {
     }
 }
 
-/// The same for their contents, with a second look if they differ.
+/// Records the contents of the replicas, and looks a second time if they differ.
 async fn record_contents(live: &LiveCluster, names: &[String], deadline: Instant) -> Option<()> {
     let mut is_second = false;
     loop {

@@ -37,7 +37,7 @@ pub(crate) struct Environment {
 }
 
 impl Environment {
-    /// That of this process, whose nodes have run this code, and whose plan names these files.
+    /// The environment of this process, whose nodes have run this code, and whose plan names these files.
     pub(crate) fn here(
         mut code: BTreeSet<PathBuf>,
         named: BTreeSet<PathBuf>,

@@ -11,7 +11,7 @@ use partita_target::LOG_TIMES;
 
 use partita_stored_run::node_directory;
 
-/// Of what a node logs in one moment, only so many bytes are read.
+/// How many bytes are read of what a node logs in one moment.
 const MOMENT_BYTES_MAX: u64 = 1 << 16;
 
 /// A line of a node's log.

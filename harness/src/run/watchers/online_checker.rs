@@ -93,7 +93,7 @@ pub(crate) fn start(
     Ok((Tap::ToThread(Some(sender)), OnlineChecker { thread, alarm }))
 }
 
-/// One that follows nothing, for this reason.
+/// A checker that follows nothing, for this reason.
 pub(crate) fn idle(model: &Model, why: &str) -> (Tap, OnlineChecker) {
     let (mut follower, alarm) = Follower::new(model, &Options::default());
     follower.result.failed = Some(why.into());

@@ -27,7 +27,7 @@ use crate::simulate::expected_findings::is_expected_in_simulation;
 pub(super) enum Faults<'a> {
     /// Random faults of this name.
     Named(&'a str),
-    /// The same with invariants checked, as a hunt does: the two then differ only in their faults.
+    /// Random faults of this name, with invariants checked as in a hunt. The trial and the hunt then differ only in their faults.
     BesideHunt(&'a str),
     /// A schedule written for one bug.
     Schedule(BugSchedule),

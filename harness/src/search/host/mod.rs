@@ -93,14 +93,14 @@ impl Hosted {
         }))
     }
 
-    /// The same for a definition that must have a host.
+    /// Reads a definition that must have a host.
     pub(crate) fn required(named: &str, nodes: Option<usize>, given: &[String]) -> anyhow::Result<Hosted> {
         Hosted::read(named, nodes, given)?.with_context(|| {
             format!("`{named}` has no [host], so it can't be simulated; docs/cluster/simulate.md shows how to write one")
         })
     }
 
-    /// The one that a stored scenario names; `None` if that is of a built-in protocol.
+    /// The host that a stored scenario names, or `None` if the scenario is of a built-in protocol.
     pub(crate) fn of_scenario(scenario: &Scenario) -> Option<anyhow::Result<Hosted>> {
         let hosted = Hosted::required(&scenario.host.as_ref()?.definition, None, &[]);
         Some(hosted.context("if the definition has moved, use `partita simulate DEFINITION --scenario FILE`"))

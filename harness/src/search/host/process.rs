@@ -28,7 +28,7 @@ const START_SECONDS: u64 = 300;
 /// The most that the effects of one batch may have, and the most that is read of the standard error.
 const BATCH_BYTES_MAX: u64 = 64 << 20;
 const ERRORS_BYTES_MAX: u64 = 1 << 20;
-/// So many characters of a line or a batch are quoted.
+/// How many characters of a line or a batch are quoted.
 const QUOTE_MAX: usize = 300;
 
 pub(super) struct Process {
@@ -46,7 +46,7 @@ pub(super) struct Process {
 
 /// How a process was found after an exchange had failed.
 pub(super) enum End {
-    /// It has ended by itself, with this on its standard error.
+    /// The process has ended by itself, with this on its standard error.
     Crashed(ExitStatus, String),
     Broken(anyhow::Error),
 }

@@ -23,7 +23,7 @@ use crate::simulate::scenario_file;
 use crate::text::units::counted;
 use crate::triage::{Case, Shrank, are_known};
 
-/// So many of the first seeds run twice, to see whether the host repeats them.
+/// How many of the first seeds run twice, to see whether the host repeats them.
 const REPEATED_SEEDS: u64 = 4;
 
 pub(crate) struct HostSearch<'a> {

@@ -11,7 +11,7 @@ use crate::triage::signature::Signature;
 
 /// The runs for each pass over the faults and the requests.
 const RUNS_MAX: u64 = 2_000;
-/// Another value changes all that the nodes do, so each is tried with this many seeds.
+/// How many seeds each value is tried with, since another value changes all that the nodes do.
 const SEEDS_FOR_VALUE: u64 = 24;
 
 /// A scenario that has the same finding, as small as it gets until `is_over`. If the host fails, it is as small as it was by then.

@@ -182,7 +182,7 @@ pub(crate) fn file_system(disk: &Statvfs) -> Vec<u8> {
 pub(crate) struct DirectoryEntry {
     pub(crate) name: OsString,
     pub(crate) inode: u64,
-    /// As in the upper bits of a mode.
+    /// The type of the file, as in the upper bits of a mode.
     pub(crate) kind: u32,
 }
 

@@ -136,7 +136,7 @@ pub(crate) struct SetAttributes {
     pub(crate) user: Option<u32>,
     pub(crate) group: Option<u32>,
     pub(crate) size: Option<u64>,
-    /// These two as `utimensat` takes them.
+    /// The times of access and of modification, as `utimensat` takes them.
     pub(crate) accessed: TimeSpec,
     pub(crate) modified: TimeSpec,
 }

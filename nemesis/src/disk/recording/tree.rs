@@ -33,7 +33,7 @@ pub(in crate::disk) struct Page {
     digest: OnceLock<[u8; 32]>,
 }
 
-/// Those that are not all zeros, by their numbers.
+/// The pages of a file that are not all zeros, by their numbers.
 pub(in crate::disk) type Pages = BTreeMap<u64, Arc<Page>>;
 
 /// The type, the mode and the owner of a file. No crash takes them back.
@@ -70,9 +70,9 @@ pub(in crate::disk) struct File {
     size: u64,
     /// Beyond the size there are only zeros.
     pages: Pages,
-    /// Of a directory.
+    /// The names in the file, if it is a directory.
     names: BTreeMap<OsString, FileKey>,
-    /// Of a symbolic link.
+    /// Where the file points, if it is a symbolic link.
     target: PathBuf,
 }
 
@@ -160,7 +160,7 @@ fn within_page(number: u64, bytes: &Range<u64>) -> Range<usize> {
 #[derive(Clone, Debug, Default)]
 pub struct Tree {
     root: FileKey,
-    /// Also those that have lost their names, since a power cut may give these back.
+    /// All files, including those that have lost their names, since a power cut may give these back.
     files: BTreeMap<FileKey, Arc<File>>,
 }
 
@@ -232,7 +232,7 @@ impl Tree {
         paths
     }
 
-    /// It is the same for trees with the same names and contents.
+    /// A hash that is equal for trees with the same names and contents.
     pub fn fingerprint(&self) -> u64 {
         let mut hasher = DefaultHasher::new();
         for (path, _, file) in self.paths() {

@@ -61,7 +61,7 @@ pub(in crate::disk) struct Edit {
     pub(super) kind: Kind,
     /// The bytes that it has written or cleared.
     pub(in crate::disk) bytes: Range<u64>,
-    /// Those of them that are not durable. After a power cut, those that are lost.
+    /// The parts of `bytes` that are not durable. After a power cut, these are the parts that are lost.
     pub(in crate::disk) pending: Ranges,
     /// Its pages that ext4 can't overwrite in place.
     pub(super) new_pages: Ranges,
@@ -159,14 +159,14 @@ impl Edit {
         if self.is_write() { self.pending.count() } else { 0 }
     }
 
-    /// Those of these pages that it has changed.
+    /// The pages in this range that the edit has changed.
     pub(in crate::disk) fn pages(&self, among: &Range<u64>) -> Range<u64> {
         let own = pages_of(&self.bytes);
         let start = own.start.max(among.start);
         start..own.end.min(among.end).max(start)
     }
 
-    /// Those of these pages in which it is not durable.
+    /// The pages in this range in which the edit is not durable.
     pub(in crate::disk) fn pending_pages(&self, among: &Range<u64>) -> impl Iterator<Item = u64> + use<'_> {
         self.pending
             .within(&bytes_of(among))

@@ -19,13 +19,13 @@ const FOLIO_MAX: u64 = 512;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::disk) enum Event {
     Created,
-    /// It has another name, link count, mode, owner or time.
+    /// The file has another name, link count, mode, owner or time.
     Touched,
-    /// It has taken the name of another file.
+    /// The file has taken the name of another file.
     Replacing,
-    /// It has lost its last name.
+    /// The file has lost its last name.
     Deleted,
-    /// One of its descriptors was closed.
+    /// One of the file's descriptors was closed.
     Closed,
 }
 
@@ -34,11 +34,11 @@ pub(in crate::disk) enum Event {
 pub(super) enum Item {
     /// The change with this number.
     Change(u64),
-    /// That a file has at least this size, whatever becomes of its data.
+    /// The fact that a file has at least this size, whatever becomes of its data.
     Size(FileKey, u64),
     /// The writes to this page of a file.
     Page(FileKey, u64),
-    /// That a file is gone.
+    /// The deletion of a file.
     Deletion(FileKey),
 }
 
@@ -66,9 +66,9 @@ struct Inode {
     in_place: Ranges,
     /// The dirty pages that the journal must tell of once they are written.
     new: Ranges,
-    /// Such pages that the sync of a neighbour may have written and committed, so that their own sync commits nothing.
+    /// The `new` pages that the sync of a neighbour may have written and committed, so that their own sync commits nothing.
     perhaps_written: Ranges,
-    /// Such pages that are being written.
+    /// The pages that the journal must tell of, and that are being written.
     under_way: Ranges,
     /// The pages that were preallocated.
     reserved: Ranges,
@@ -124,7 +124,7 @@ impl Inode {
         self.perhaps_written.remove(pages);
     }
 
-    /// Those of these pages that have no block of any kind.
+    /// Keeps only the pages that have no block of any kind.
     fn without_blocks(&self, mut pages: Ranges) -> Ranges {
         let owned = [&self.in_place, &self.under_way, &self.reserved].into_iter();
         owned
@@ -293,7 +293,7 @@ impl Inodes {
         self.all.get(&key).map_or(0, |inode| inode.end_of_new(pages))
     }
 
-    /// These pages are durable, as far as they were dirty.
+    /// Notes that these pages are durable, as far as they were dirty.
     pub(super) fn written(&mut self, key: FileKey, pages: &Range<u64>) {
         if let Some(inode) = self.all.get_mut(&key) {
             inode.journal_size = inode.journal_size.max(inode.end_of_new(pages));

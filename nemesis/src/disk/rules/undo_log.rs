@@ -124,7 +124,7 @@ impl<D, N> UndoLog<D, N> {
         }
     }
 
-    /// The same log for other undo records. All its changes must be durable.
+    /// A copy of this log for other types of undo records. All changes of the log must be durable.
     pub(in crate::disk) fn without_changes<E, O>(&self) -> UndoLog<E, O> {
         UndoLog {
             committed: self.committed,
@@ -317,7 +317,7 @@ impl<D, N> UndoLog<D, N> {
         self.durable.push(change);
     }
 
-    /// These bytes are durable as they were at that moment, so undoing an earlier change must leave them.
+    /// Notes that these bytes are durable as they were at that moment, so undoing an earlier change must leave them.
     fn replace(&mut self, key: FileKey, bytes: &Range<u64>, moment: Moment) {
         let sized_by = self.files.get(&key).map_or(0, |file| file.sized_by);
         for number in self.numbers_of(key, moment) {
@@ -458,7 +458,7 @@ impl<D, N> UndoLog<D, N> {
         synced.iter().for_each(|change| self.settle(change.number));
     }
 
-    /// As after sync or syncfs.
+    /// Makes all changes durable, as sync or syncfs does.
     pub(in crate::disk) fn synced_everything(&mut self) {
         while let Some(&oldest) = self.entries.keys().next() {
             self.settle(oldest);

@@ -30,8 +30,8 @@ fn asked(local: SocketAddr, remote: SocketAddr) -> Option<u64> {
     }
 }
 
-/// The same on any kernel. It goes through all connections of the machine: on a busy one, nodes that start together wait
-/// a second for their links.
+/// Finds the inode of a socket on any kernel. It goes through all connections of the machine: on a busy one, nodes that start
+/// together wait a second for their links.
 fn searched(local: SocketAddr, remote: SocketAddr) -> Option<u64> {
     let mut sockets = tcp_table::read("self").into_iter();
     let found = sockets.find(|socket| (socket.local, socket.remote) == (local, remote) && socket.inode != 0);

@@ -66,11 +66,11 @@ pub(super) fn corrupt(frame: &mut [u8], choice: u32) {
 
 /// How a rejecting link treats a frame.
 pub(super) enum Refusal {
-    /// It is dropped; this goes to its sender: a reset.
+    /// The frame is dropped, and this reset goes to its sender.
     Answered(Vec<u8>),
-    /// It is dropped.
+    /// The frame is dropped.
     Silent,
-    /// It is a reset itself, and must pass, or neither side would see a refusal.
+    /// The frame is a reset itself, and must pass, or neither side would see a refusal.
     Passes,
 }
 

@@ -23,11 +23,11 @@ const KEPT_MAX: usize = 256 << 20;
 /// The decision about a received frame.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Action {
-    /// It is forwarded at once.
+    /// The frame is forwarded at once.
     PassOn,
-    /// It is queued, held or dropped.
+    /// The frame is queued, held or dropped.
     Taken,
-    /// It is dropped, and this is sent back at once.
+    /// The frame is dropped, and this is sent back at once.
     SendBack(Vec<u8>),
 }
 

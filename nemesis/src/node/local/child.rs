@@ -60,11 +60,11 @@ pub(super) struct Process {
 /// How we caused a process to end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Ending {
-    /// It was asked to by this signal, which it may answer with any exit code.
+    /// The process was asked to end by this signal, which it may answer with any exit code.
     Asked(Signal),
-    /// It was killed.
+    /// The process was killed.
     Killed,
-    /// It was asked for its stacks. Go exits then, or aborts if `GOTRACEBACK` says so.
+    /// The process was asked for its stacks. Go exits then, or aborts if `GOTRACEBACK` says so.
     Dumped,
 }
 
@@ -208,7 +208,7 @@ impl Process {
         inner.expected.set(fault, expected);
     }
 
-    /// The same for a fault of its disk, which excuses no segmentation fault.
+    /// Sets or withdraws the reason that a disk fault gives the process to exit. Such a reason excuses no segmentation fault.
     pub(super) fn expect_deliberate_exit(&self, fault: u64, expected: Option<ExpectedExit>) {
         self.inner.lock().expected.of_disks.insert(fault);
         self.expect_exit(fault, expected);
@@ -492,7 +492,7 @@ pub(super) fn reap_group(leader: i32) {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct Root {
     pub(crate) path: PathBuf,
-    /// It replaces the controller's.
+    /// The environment that replaces the controller's.
     pub(crate) environment: BTreeMap<String, String>,
     /// The working directory, within the root.
     pub(crate) directory: PathBuf,

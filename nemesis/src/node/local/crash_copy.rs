@@ -48,11 +48,11 @@ pub enum KeptData {
     /// The node never restarted after a crash.
     #[default]
     NoCrash,
-    /// It is in [`DATA_AT_CRASH`].
+    /// The data is in [`DATA_AT_CRASH`].
     Kept,
-    /// It is over the limits.
+    /// The data is over the limits.
     TooLarge,
-    /// It could not be copied, for this reason.
+    /// The data could not be copied, for this reason.
     Failed(String),
 }
 

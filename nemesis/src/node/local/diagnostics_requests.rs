@@ -40,13 +40,13 @@ pub struct ProcessThreads {
 /// How a command ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CommandEnd {
-    /// It exited with 0.
+    /// The command exited with 0.
     Succeeded,
-    /// It failed or could not be started, as described.
+    /// The command failed or could not be started, as described.
     Failed(String),
-    /// It was killed at the limit of time.
+    /// The command was killed at the limit of time.
     TooSlow,
-    /// It was killed at the limit of output.
+    /// The command was killed at the limit of output.
     TooLong,
 }
 

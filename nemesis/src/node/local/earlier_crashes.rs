@@ -7,7 +7,7 @@ use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Their folder, in the node's. It is gone when the run ends.
+/// The folder for the data at earlier crashes, within the node's folder. It is gone when the run ends.
 pub const EARLIER_CRASHES: &str = "data-at-earlier-crashes";
 
 /// Beyond any of these limits, the oldest copies are removed.
@@ -18,7 +18,7 @@ const CRASHES_MAX: usize = 256;
 #[derive(Debug)]
 struct Kept {
     number: usize,
-    /// Of the files that no later copy has.
+    /// The size of the files that no later copy has.
     bytes: u64,
     entries: usize,
 }
@@ -65,7 +65,7 @@ impl EarlierCrashes {
         Ok(())
     }
 
-    /// So many bytes of the copy that was added last are in no other. Removes what exceeds the limits.
+    /// Notes that this many bytes of the copy that was added last are in no other, and removes what exceeds the limits.
     pub(super) fn charge(&mut self, bytes: u64) {
         if let Some(last) = self.copies.back_mut() {
             last.bytes = bytes;

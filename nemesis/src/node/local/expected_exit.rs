@@ -63,7 +63,7 @@ impl ExpectedExits {
         }
     }
 
-    /// Another process is started.
+    /// Notes that another process is started, and forgets the reasons that applied only to the old one.
     pub(super) fn restart(&mut self) {
         self.by_fault.retain(|_, expected| expected.outlives_process());
     }

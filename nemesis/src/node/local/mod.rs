@@ -85,7 +85,7 @@ pub(crate) struct LocalNode {
     keeps_other: AtomicBool,
     /// By fault: how many seconds its time since boot is to be ahead.
     uptime_shifts: Mutex<BTreeMap<u64, i64>>,
-    /// Without it, the node has no standard input, and its standard output goes to its log.
+    /// Without pipes, the node has no standard input, and its standard output goes to its log.
     pub(crate) pipes: Option<Pipes>,
 }
 
@@ -132,7 +132,7 @@ impl LocalNode {
         }
     }
 
-    /// The same node, whose process a supervisor runs.
+    /// Lets a supervisor run the node's process.
     pub(crate) fn under(mut self, supervised: Supervised) -> LocalNode {
         self.process = Process::new(&self.name, self.process.log.clone(), Some(supervised));
         self

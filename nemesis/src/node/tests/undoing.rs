@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use super::*;
 use crate::fault::{Change, Changed, ClusterOperator, Rewinder};
 
-/// It counts the steps that undo data. Its first removal gets no answer.
+/// An operator that counts the steps that undo data. Its first removal gets no answer.
 #[derive(Default)]
 struct Operator {
     undone: AtomicUsize,

@@ -49,7 +49,7 @@ pub(crate) type Members<F = Plain> = List<1024, F>;
 #[derive(Debug)]
 pub struct Map<K>(PhantomData<K>);
 
-/// Not stored: decoding gives the default.
+/// The format of a field that is not stored: decoding gives the default.
 #[derive(Debug)]
 pub struct Skip;
 

@@ -39,7 +39,7 @@ pub struct Configurations {
 }
 
 impl Configurations {
-    /// As the cluster began.
+    /// The configurations of a cluster that begins with these members.
     pub(super) fn new(members: &[NodeId]) -> Configurations {
         let members = members.to_vec();
         Configurations {
@@ -82,7 +82,7 @@ impl Configurations {
             .all(|configuration| configuration.has_quorum(&is_in))
     }
 
-    /// Another, from this slot on.
+    /// Adds a configuration that holds from its slot on.
     pub(super) fn add(&mut self, configuration: Configuration) {
         self.list.push(configuration);
     }

@@ -19,7 +19,7 @@ pub(super) const BATCH_BYTES_MAX: usize = 256 * 1024;
 /// What this node has asked for, as it lacks it.
 #[derive(Debug, Default)]
 pub(super) struct CatchUp {
-    /// Not before this tick is anything asked for again.
+    /// Nothing is asked for again before this tick.
     pub(super) again_at: u64,
     /// A snapshot on its way here.
     pub(super) arriving: Arriving,

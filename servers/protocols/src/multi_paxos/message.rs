@@ -66,7 +66,7 @@ pub enum Message {
     },
     /// "I have promised a later ballot than yours."
     Preempted {
-        /// That ballot.
+        /// The ballot that the sender has promised.
         promised: Ballot,
     },
     /// "I still lead."

@@ -57,7 +57,7 @@ pub enum Body {
         key: Key,
         /// The ballot that comes too late.
         ballot: Ballot,
-        /// The one that was promised.
+        /// The ballot that was promised.
         promised: Ballot,
     },
     /// "This is decided": what a learner tells the others (paper 2.3), and the reply to any message about a decided
@@ -88,7 +88,7 @@ pub enum Body {
     Compare {
         /// The keys are after this one, or all from the first.
         after: Option<Key>,
-        /// They go up to this one, or to the last.
+        /// The keys go up to this one, or to the last.
         upto: Option<Key>,
         /// How many there are.
         count: u64,

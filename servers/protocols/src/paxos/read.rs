@@ -26,7 +26,7 @@ use crate::store::{self, Operation};
 pub(super) struct Inquiry {
     number: u64,
     pub(super) reads: Vec<PendingRead>,
-    /// Not a client's read: the instance has been open for long, and must be decided.
+    /// Whether the question is no client's read, but asked because the instance has been open for long and must be decided.
     finishing: bool,
     /// What they have accepted.
     answers: BTreeMap<NodeId, Option<Numbered>>,

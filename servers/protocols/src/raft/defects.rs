@@ -208,5 +208,5 @@ pub(super) fn reached_with_learners(leadership: &Leadership, own: u64, voters: u
     quorum::reached_by_majority(held.chain([own]), voters).unwrap_or(0)
 }
 
-/// Those that show only if reads use leases.
+/// The defects that show only if reads use leases.
 pub(super) const LEASE_DEFECTS: &[&Defect] = &[&UNANSWERED_LEASES, &LEASE_BY_OWN_PATIENCE];

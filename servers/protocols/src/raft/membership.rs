@@ -124,7 +124,7 @@ impl Memberships {
         }
     }
 
-    /// The latest, committed or not.
+    /// The latest membership, committed or not.
     pub(super) fn current(&self) -> &Arc<Membership> {
         &self.history[self.history.len() - 1].1
     }

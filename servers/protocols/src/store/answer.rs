@@ -46,7 +46,7 @@ pub enum Answer {
     Holder(Option<Hold>),
     /// The transaction was done; its reads have their values.
     Transaction(Vec<Part>),
-    /// It could not be done, and changed nothing.
+    /// The command could not be done, and changed nothing.
     Refused(Refusal),
     /// The session has moved on to later commands, and it is no longer known whether this one was applied.
     Superseded,

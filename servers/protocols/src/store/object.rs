@@ -32,7 +32,7 @@ pub(super) trait Typed: Default + PartialEq {
     fn of(object: &Object) -> Result<&Self, Kind>;
     /// The object as one of this type, if it is.
     fn of_mut(object: &mut Object) -> Result<&mut Self, Kind>;
-    /// As an object of any type.
+    /// Wraps this in an object of any type.
     fn into_object(self) -> Object;
 }
 

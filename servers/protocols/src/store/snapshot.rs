@@ -21,7 +21,7 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// The same snapshot including what a defect leaves out, for comparing nodes.
+    /// The snapshot including what a defect leaves out, for comparing nodes.
     #[must_use]
     pub fn whole(self) -> Snapshot {
         Snapshot { defect: None, ..self }

@@ -35,7 +35,7 @@ use crate::config::NodeId;
 pub(super) struct Unstarted {
     /// Names this incarnation.
     nonce: u64,
-    /// It is written down that the cluster is new.
+    /// Whether the node has written down that the cluster is new.
     founded: bool,
     /// Whether that is at least being written.
     founding: bool,
@@ -146,7 +146,7 @@ impl Viewstamped {
         }
     }
 
-    /// Others act as replicas, so the cluster has started. Returns whether this node has now started too.
+    /// Notes that other nodes act as replicas, so the cluster has started. Returns whether this node has now started too.
     pub(super) fn learn_that_others_started(&mut self, effects: &mut Effects) -> bool {
         match &self.state {
             ReplicaState::Unstarted(unstarted) if unstarted.founded => self.start(effects),

@@ -98,7 +98,7 @@ pub enum Body {
     Recovery {
         /// Identifies this incarnation of the sender.
         nonce: u64,
-        /// It knows that the cluster is not new, and wants a vote.
+        /// Whether the sender knows that the cluster is not new, and wants a vote.
         waits: bool,
     },
     /// The reply.
@@ -145,9 +145,9 @@ pub struct NewState {
 pub enum Condition {
     /// Its disk is empty.
     Empty,
-    /// It knows that the cluster is new.
+    /// The node knows that the cluster is new.
     Founded,
-    /// It takes part, or has.
+    /// The node takes part, or has taken part.
     Started,
 }
 

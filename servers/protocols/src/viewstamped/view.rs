@@ -44,7 +44,7 @@ impl View {
         }
     }
 
-    /// As one number for display: the epoch-number times 10^9, plus the view-number.
+    /// The view as one number for display: the epoch-number times 10^9, plus the view-number.
     pub fn shown(self) -> u64 {
         self.epoch.saturating_mul(VIEWS_SHOWN).saturating_add(self.number)
     }

@@ -21,7 +21,7 @@ pub(super) enum Record {
         first: u64,
         entries: Vec<Entry>,
     },
-    /// The same, where a snapshot takes the place of what came before.
+    /// Like `Log`, where a snapshot takes the place of what came before the entries.
     ///
     /// If this record survived without its snapshot, it follows the old log. Then it either repeats that log, or does not
     /// fit and is ignored.

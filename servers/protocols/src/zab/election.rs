@@ -47,7 +47,7 @@ pub(super) struct Election {
     votes: BTreeMap<NodeId, Vote>,
     /// The notifications of nodes that are following or leading.
     elsewhere: BTreeMap<NodeId, SettledVote>,
-    /// Those that are no members, as far as is known here, and were answered since the last tick.
+    /// The nodes that are not members, as far as is known here, and were answered since the last tick.
     answered: BTreeSet<NodeId>,
     /// Ticks until it is decided, if a quorum agrees.
     decide_in: Option<u32>,

@@ -93,13 +93,13 @@ impl Ensembles {
         &self.at[self.at.len() - 1].1
     }
 
-    /// The one that holds at this index.
+    /// The ensemble that holds at this index.
     pub(super) fn at(&self, index: u64) -> &Ensemble {
         let after = self.at.partition_point(|(since, _)| *since <= index);
         &self.at[after.saturating_sub(1)].1
     }
 
-    /// The one that holds at this index, and all later ones.
+    /// The ensemble that holds at this index, and all later ones.
     pub(super) fn since(&self, index: u64) -> impl Iterator<Item = &Ensemble> {
         let later = self.at.iter().filter(move |(since, _)| *since > index);
         std::iter::once(self.at(index)).chain(later.map(|(_, ensemble)| ensemble))

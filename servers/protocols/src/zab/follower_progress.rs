@@ -33,11 +33,11 @@ const LOST_AFTER_HEARTBEATS: u32 = 2;
 pub(super) enum SyncState {
     /// Nothing was heard of it.
     Absent,
-    /// It wants to be led (CEPOCH).
+    /// The follower wants to be led (CEPOCH).
     Informed,
-    /// It has promised the epoch (ACK-E), and is being synchronized.
+    /// The follower has promised the epoch (ACK-E), and is being synchronized.
     Promised,
-    /// It has adopted the leader's history (ACK-LD).
+    /// The follower has adopted the leader's history (ACK-LD).
     Synchronized,
 }
 
@@ -73,7 +73,7 @@ enum Link {
     Idle,
     /// The epoch that it shall promise.
     Epoch,
-    /// That it must cut its history.
+    /// The order to cut its history.
     Truncating(Zxid),
     /// The snapshot, now from this byte on.
     Snapshot { offset: u64 },
@@ -117,7 +117,7 @@ impl Peer {
         }
     }
 
-    /// It asks to be led, for the first time or again: all that was known of its history is forgotten.
+    /// Notes that the follower asks to be led, for the first time or again. All that was known of its history is forgotten.
     pub(super) fn inform(&mut self, accepted: u64) {
         *self = Peer {
             step: SyncState::Informed,
@@ -221,7 +221,7 @@ impl Peer {
         source.send(to, Body::Snapshot(chunk), effects);
     }
 
-    /// It wants more of a snapshot.
+    /// Answers a follower that wants more of a snapshot.
     pub(super) fn want_chunk(
         &mut self,
         to: NodeId,
@@ -237,7 +237,7 @@ impl Peer {
         }
     }
 
-    /// It holds the leader's history up to this index, durably.
+    /// Notes that the follower holds the leader's history up to this index, durably.
     pub(super) fn acknowledged(&mut self, index: u64) {
         self.held = self.held.max(index);
         self.agreed = self.agreed.max(index);

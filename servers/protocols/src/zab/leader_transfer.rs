@@ -58,7 +58,7 @@ impl Zab {
         matches!(&self.state, State::Leading(leading) if leading.handover.is_some())
     }
 
-    /// The one that was asked for, or whichever has most, of the members that are synchronized.
+    /// The synchronized member that was asked for. If none was asked for, it is the one that has most.
     fn successor(&self, wanted: Option<NodeId>) -> Option<NodeId> {
         let State::Leading(leading) = &self.state else {
             return None;

@@ -90,7 +90,7 @@ pub enum Body {
     },
     /// "My history is yours up to this one, durably" (ACK).
     Ack {
-        /// The last of those that were accepted.
+        /// The last transaction that was accepted.
         last: Zxid,
     },
     /// "That does not follow what I have; this is the last of mine."

@@ -42,9 +42,9 @@ impl PendingRead {
 /// The reads that a follower has not answered.
 #[derive(Debug, Default)]
 pub(super) struct FollowerReads {
-    /// Those that wait for the leader's answer, with the number of their question.
+    /// The reads that wait for the leader's answer, each with the number of its question.
     asked: Vec<(u64, RequestId)>,
-    /// Those that wait until this transaction is applied.
+    /// The reads that wait until a transaction is applied, each with that transaction.
     applying: Vec<(Zxid, RequestId)>,
 }
 

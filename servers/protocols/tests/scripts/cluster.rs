@@ -45,7 +45,7 @@ pub(crate) struct Cluster<P: Protocol> {
     nodes: BTreeMap<NodeId, Node<P>>,
     sent: VecDeque<Sent<P::Message>>,
     last: BTreeMap<(NodeId, NodeId), P::Message>,
-    /// These and the others do not hear each other.
+    /// The nodes that are cut off: they and the other nodes do not hear each other.
     cut: BTreeSet<NodeId>,
     requests: u64,
     output: Vec<String>,

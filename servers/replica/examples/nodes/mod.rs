@@ -105,7 +105,7 @@ pub(crate) fn is_node(arguments: &[String]) -> bool {
     arguments.first().is_some_and(|first| first == "node")
 }
 
-/// One of our own nodes, in this process: `node` PROTOCOL NAME DATA PEER CLIENT and all members.
+/// Runs one of our own nodes in this process. The arguments are `node` PROTOCOL NAME DATA PEER CLIENT and all members.
 pub(crate) fn run(arguments: &[String]) -> anyhow::Result<()> {
     let [_, protocol, name, data, peer, client, members @ ..] = arguments else {
         bail!("a node is told more")

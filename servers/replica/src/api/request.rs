@@ -21,10 +21,10 @@ struct Body {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 enum Consistency {
-    /// One with all that was done before the read began.
+    /// A state with all that was done before the read began.
     #[default]
     Linearizable,
-    /// The one that the node has applied, however old.
+    /// The state that the node has applied, however old.
     Local,
 }
 

@@ -42,7 +42,7 @@ pub(crate) struct Api<M> {
     pub(crate) me: NodeId,
     pub(crate) defect: Option<&'static Defect>,
     pub(crate) view: SharedView,
-    /// One for each request that may wait.
+    /// A permit for each request that may wait.
     pub(crate) permits: Arc<Semaphore>,
     pub(crate) connections_max: usize,
     pub(crate) request_timeout: Duration,

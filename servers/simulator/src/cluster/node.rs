@@ -9,9 +9,9 @@ use crate::event::NodeEvent;
 /// What a fault does to a node during its next sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AtSync {
-    /// It crashes.
+    /// The node crashes.
     Crash,
-    /// It crashes, and a write is torn.
+    /// The node crashes, and a write is torn.
     Tear,
 }
 

@@ -21,7 +21,7 @@ use crate::trace::{EventKind, shortened};
 /// How long a node that has ended as designed stays down.
 const RESTART_DELAY: Time = 2 * TICK;
 
-/// So many messages come again in an echo: those of several heartbeats.
+/// How many messages come again in an echo: enough for several heartbeats.
 const ECHOED: usize = 40;
 
 /// The connection to a host.
@@ -49,11 +49,11 @@ pub struct Call {
 /// A node's answer to a [`Call`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallOutcome {
-    /// It has succeeded. A read has its list.
+    /// The call has succeeded. A read has its list.
     Ok(Vec<i64>),
-    /// It certainly had no effect, for this reason.
+    /// The call certainly had no effect, for this reason.
     Fail(String),
-    /// It may have an effect.
+    /// The call may have an effect.
     Info(String),
 }
 

@@ -24,11 +24,11 @@ pub enum ClientRequest {
 /// How a request ended, as its client sees it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClientResponse {
-    /// It was answered.
+    /// The request was answered.
     Answer(Answer),
-    /// It certainly had no effect.
+    /// The request certainly had no effect.
     Refused,
-    /// It may have had an effect, or may have one later.
+    /// The request may have had an effect, or may have one later.
     Unknown,
 }
 
@@ -48,9 +48,9 @@ pub struct ClientEvent {
 /// What a client did or saw.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClientEventKind {
-    /// It sent this request.
+    /// The client sent this request.
     Asked(ClientRequest),
-    /// It got this response.
+    /// The client got this response.
     Saw(ClientResponse),
 }
 

@@ -92,7 +92,7 @@ const KINDS: [(Kind, usize); 22] = [
     (Kind::Snapshot, 1),
 ];
 
-/// The same for a user's host. Each run leaves out half of them.
+/// The kinds and their weights for a user's host. Each run leaves out half of them.
 const HOST_KINDS: [(Kind, usize); 28] = [
     (Kind::Restart, 3),
     (Kind::RestartMajority, 2),
@@ -123,7 +123,7 @@ const HOST_KINDS: [(Kind, usize); 28] = [
     (Kind::VainTransfer, 2),
     (Kind::EchoingLeader, 2),
 ];
-/// Those that come beside a tactic, since they don't spoil its sequence of cuts and restarts.
+/// The kinds that come beside a tactic, since they don't spoil its sequence of cuts and restarts.
 const BESIDE_TACTIC: [(Kind, usize); 4] = [
     (Kind::Snapshot, 2),
     (Kind::Transfer, 1),

@@ -54,7 +54,8 @@ pub(crate) fn change(random: &mut Random, view: &ClusterView, timing: Timing) ->
     entries
 }
 
-/// The same for a user's host: with learners, down to one voter, and often with the leader as the node that loses its vote.
+/// Draws changes of the members for a user's host: with learners, down to one voter, and often with the leader as the node that
+/// loses its vote.
 pub(crate) fn change_roles(random: &mut Random, view: &ClusterView, timing: Timing) -> Vec<Entry> {
     let (mut voters, mut learners) = (view.members.clone(), view.learners.clone());
     let mut candidates = view.candidates.clone();

@@ -83,7 +83,7 @@ fn split(nodes: &[NodeId], size: usize, one_way: bool) -> Fault {
     }
 }
 
-/// The same links, with their messages held back.
+/// Turns a partition into a fault that holds back the messages of the same links.
 fn held(fault: Fault) -> Fault {
     match fault {
         Fault::Partition { one, other, one_way } => Fault::Hold { one, other, one_way },

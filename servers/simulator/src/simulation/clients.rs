@@ -19,7 +19,7 @@ pub(crate) struct Clients {
     pub(crate) load: Box<dyn Load>,
     pub(crate) writes: u64,
     pub(crate) reads: u64,
-    /// Their requests and responses, if the run is traced.
+    /// The clients' requests and responses, if the run is traced.
     pub(crate) record: Option<Vec<ClientEvent>>,
 }
 

@@ -27,9 +27,9 @@ pub struct FaultRecord {
 pub enum Phase {
     /// Its time has come.
     Planned,
-    /// It had no effect, for this reason.
+    /// The fault had no effect, for this reason.
     Skipped(&'static str),
-    /// It took effect.
+    /// The fault took effect.
     Injected,
     /// Its effect is over.
     Healed,
@@ -49,7 +49,7 @@ struct Open {
     fault: Fault,
     /// Whether it still waits for its node to sync.
     is_armed: bool,
-    /// Those of its nodes that were up when it was planned, with their incarnations.
+    /// The fault's nodes that were up when it was planned, with their incarnations.
     up: Vec<(NodeId, u64)>,
     roles: Vec<(NodeId, Role)>,
 }

@@ -9,7 +9,7 @@ use crate::cluster::{Cluster, Host};
 use crate::event_queue::{MILLISECOND, Time};
 use crate::run_result::Violation;
 
-/// So many appends, and so many reads, must succeed.
+/// How many appends, and how many reads, must succeed.
 const SUCCESSES: u64 = 2;
 /// Clients that are not served wait for this part of the time that they have tried, so that a stuck cluster costs few steps.
 const BACKOFF_ONE_IN: Time = 16;

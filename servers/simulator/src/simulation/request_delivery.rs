@@ -128,7 +128,7 @@ impl<H: Host> Simulation<H> {
         None
     }
 
-    /// The same for the request to make a learner of a node that `is_voter`, or else is no member.
+    /// Asks the leader to make a learner of a node that `is_voter`, or else is no member. Returns the reason if that is not possible.
     pub(crate) fn make_learner(&mut self, node: NodeId, is_voter: bool) -> Option<&'static str> {
         let Some(leader) = self.cluster.leader() else {
             return Some(NO_LEADER);

@@ -10,12 +10,12 @@ use self::languages::trace_at;
 
 /// A trace that no more than this many ordinary lines follow explains an exit, whatever they say.
 const LINES_AFTER_MAX: usize = 8;
-/// So many lines of a trace are kept.
+/// How many lines of a trace are kept.
 const TEXT_LINES_MAX: usize = 40;
 /// How many of the last traces, and of the ordinary lines after them, explain an exit. One error often causes another.
 const QUOTED_MAX: usize = 2;
-/// So many functions of a trace name a crash. One may be a helper that many bugs share. With more, one bug would have a signature for
-/// each of its callers.
+/// How many functions of a trace name a crash. A single one may be a helper that many bugs share. With more, one bug would have a
+/// signature for each of its callers.
 pub const FUNCTIONS: usize = 2;
 /// The first line of each [`panic()`] begins with one of these.
 pub const PANIC_SIGNS: [&str; 3] = ["thread '", "panic: ", "fatal error: "];

@@ -12,7 +12,7 @@ use reqwest::header::{DATE, HeaderMap, HeaderValue, SET_COOKIE};
 
 use crate::definition::reply::without_query;
 
-/// Those with longer paths come first.
+/// A client's cookies. The ones with longer paths come first.
 #[derive(Default)]
 pub(super) struct Cookies(Vec<Cookie>);
 

@@ -26,7 +26,7 @@ pub(in crate::definition) struct SessionSpec {
 }
 
 impl SessionSpec {
-    /// Those of these headers that need no session.
+    /// Keeps only the headers that need no session.
     pub(in crate::definition) fn others(
         &self,
         mut all: Vec<(HeaderName, Template)>,
@@ -43,12 +43,12 @@ pub(super) struct Session {
     saved: Option<Saved>,
     /// The paths of its steps.
     login_pages: Vec<String>,
-    /// That of its last step, which takes the password. An earlier one may create the user, as `/users` does.
+    /// The path of the login's last step, which takes the password. An earlier step may create the user, as `/users` does.
     last_page: Option<String>,
 }
 
 pub(super) enum NoLogin {
-    /// Another node may do better.
+    /// The node did not serve the login, and another node may do better.
     Unanswered(String),
     Refused(String),
 }

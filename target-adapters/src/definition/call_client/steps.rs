@@ -16,7 +16,7 @@ pub(super) enum Prepared {
     /// The object's state does not allow the operation, or is damaged.
     Decided(Completion),
     Refused(String),
-    /// Another node may do better.
+    /// The node did not serve the step, and another node may do better.
     Elsewhere(String),
 }
 

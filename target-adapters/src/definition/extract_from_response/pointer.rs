@@ -108,7 +108,7 @@ impl Pointer {
         matches!(self.form, Form::Text { .. })
     }
 
-    /// The same with placeholders filled in. A value stays within its step, whatever it holds.
+    /// A copy of this pointer with its placeholders filled in. A value stays within its step, whatever it holds.
     pub(in crate::definition) fn filled(&self, value: Lookup<'_>) -> Pointer {
         if let Form::Text { at, all } = self.form {
             let (before, rest) = (
@@ -139,7 +139,7 @@ impl Pointer {
         })
     }
 
-    /// The same where one value is needed, so that a wildcard must match exactly once.
+    /// The single value at the pointer. A wildcard must match exactly once.
     pub(in crate::definition) fn find_one<'a>(&self, answer: &'a Json) -> Option<Cow<'a, Json>> {
         <[_; 1]>::try_from(self.find_all(answer)).ok().map(|[one]| one)
     }
@@ -434,7 +434,7 @@ impl Condition {
             })
     }
 
-    /// The same with placeholders filled in.
+    /// A copy of this condition with its placeholders filled in.
     pub(in crate::definition) fn filled(&self, value: Lookup<'_>) -> Condition {
         Condition {
             left: self.left.filled(value),
@@ -486,7 +486,7 @@ impl Condition {
         self.left.find(answer).is_some_and(|it| is_set(&it))
     }
 
-    /// As a way to list a response, a pointer alone asks only that something is there.
+    /// Whether an answer matches. In a list of responses, a pointer alone asks only that something is there.
     pub(in crate::definition) fn matches(&self, answer: &Json) -> bool {
         match self.right {
             Some(_) => self.holds(answer),

@@ -16,7 +16,7 @@ pub struct Host {
     pub command: Vec<String>,
     /// Where it runs.
     pub folder: PathBuf,
-    /// Those of the definition.
+    /// The variables of the definition.
     pub variables: Vec<Variable>,
     /// `[cluster] least_nodes`.
     pub least_nodes: Option<usize>,

@@ -38,7 +38,7 @@ pub(super) struct RequestKeys<'a> {
     pub(super) port: Option<&'a Port>,
 }
 
-/// Those of a table that has these methods of HTTP, and perhaps a `port`.
+/// Collects the keys that describe a request, from a table that has these methods of HTTP and perhaps a `port`.
 macro_rules! request_keys {
     ($table:expr, $($key:ident $method:ident),+ $(; $port:ident)?) => {
         super::requests::RequestKeys {
@@ -156,7 +156,7 @@ impl Source<'_> {
         }
     }
 
-    /// The same for keys that hold a pointer or a condition. Their syntax is checked elsewhere.
+    /// Checks that each pointer or condition in these keys fits the reply to one of the requests. Their syntax is checked elsewhere.
     pub(super) fn check_all_fit(
         &self,
         requests: &[&RequestSpec],

@@ -49,12 +49,12 @@ pub const LATENCY_MS: u64 = 3;
 const ELECTION_MS: (u64, u64) = (200, 3_000);
 /// A node that has not sent a type for this percentage of the election timeout has stopped: heartbeats come more often.
 const LATELY_PERCENT: u64 = 70;
-/// So long a restarted node stays down: about a round trip, so that it sometimes misses the next message.
+/// How long a restarted node stays down: about a round trip, so that it sometimes misses the next message.
 const DOWN_MS: std::ops::RangeInclusive<u64> = 1..=12;
 /// The share of isolations in which the node is also paused, and the share in which its clock goes wrong.
 const ACCOMPANIED_PERCENT: u32 = 20;
 
-/// So long after a cut, its leader is asked to change the members. The cut is in force by then, and the leader has not noticed it.
+/// How long after a cut its leader is asked to change the members. The cut is in force by then, and the leader has not noticed it.
 pub(crate) const ASKED_AFTER_MS: u64 = 50;
 
 /// The faults that last for a whole run: each with the percentage of runs that have it, and of the messages that it hits.

@@ -71,7 +71,7 @@ impl Tactic {
         TURNS[(seed % TURNS.len() as u64) as usize]
     }
 
-    /// The same for nodes that report their moments, and may change their members.
+    /// The tactic of a seed, for nodes that report their moments and may change their members. Consecutive seeds take turns.
     pub fn for_servers(seed: u64) -> &'static Tactic {
         SERVER_TURNS[(seed % SERVER_TURNS.len() as u64) as usize]
     }

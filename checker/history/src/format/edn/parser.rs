@@ -56,7 +56,7 @@ impl Form {
     }
 }
 
-/// As EDN, but for a string or a name that stands alone: these are shown bare.
+/// The form as EDN text. A string or a name that stands alone is shown bare.
 pub(super) fn to_text(form: &Form) -> String {
     match form {
         Form::Text(text) | Form::Name(text) => text.clone(),

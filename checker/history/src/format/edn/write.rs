@@ -9,7 +9,7 @@ use crate::{Event, EventType, FaultEvent, OpEvent, Value};
 /// the process `:nemesis`, of type `:info`, with the details as a map.
 ///
 /// # Errors
-/// Those of `output`.
+/// When `output` fails.
 pub fn write(mut output: impl Write, event: &Event) -> io::Result<()> {
     match event {
         Event::Op(event) => writeln!(output, "{}", fmt::from_fn(|f| op(f, event))),

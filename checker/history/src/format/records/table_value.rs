@@ -34,7 +34,7 @@ fn number(text: &str) -> Option<Value> {
     }
 }
 
-/// Also a list as Go and Java print it: `[a b]`, `[a, b]`.
+/// The value of a text that is wholly EDN. A list may also be as Go and Java print it: `[a b]`, `[a, b]`.
 fn whole_edn(text: &str) -> Option<Value> {
     let mut input = text.as_bytes();
     let mut reader = edn::Reader::new(ByteReader::new(&mut input));

@@ -8,7 +8,7 @@ pub(super) struct IntervalTree {
 }
 
 impl IntervalTree {
-    /// With these ends; 0 stands for a window that was taken away.
+    /// A tree of windows with these ends. An end of 0 stands for a window that was taken away.
     pub(super) fn new(all: impl ExactSizeIterator<Item = u32>) -> IntervalTree {
         let leaves = all.len().next_power_of_two();
         let mut ends = vec![0; 2 * leaves];

@@ -130,7 +130,7 @@ struct Peeling {
     ready: Vec<u32>,
     /// The windows of the steps that have no gap yet, sorted by item.
     own: IntervalTree,
-    /// The same windows, sorted by their starts.
+    /// The windows of `own`, sorted by their starts.
     started: IntervalTree,
     /// For each place in `started`, the step; and the other way round.
     by_start: Vec<u32>,

@@ -112,11 +112,11 @@ pub struct WriteId(pub u64);
 /// What a node believes itself to be. Faults aim by it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
-    /// It leads.
+    /// The node leads.
     Leader,
-    /// It asks for votes.
+    /// The node asks for votes.
     Candidate,
-    /// It does neither.
+    /// The node neither leads nor asks for votes.
     #[default]
     Follower,
 }

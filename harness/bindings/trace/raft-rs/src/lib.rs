@@ -50,7 +50,7 @@ impl Trace {
         Self::start_in_group("", node)
     }
 
-    /// The same for one of several Raft groups. Give it the name that the group has in the status.
+    /// Like `start`, for one of several Raft groups. Give it the name that the group has in the status.
     pub fn start_in_group<S: Storage>(group: &str, node: &RawNode<S>) -> Self {
         let Some(file) = output::open_file() else {
             return Self(None);
@@ -59,8 +59,8 @@ impl Trace {
         Self::begin(Output::new(file, group, node.raft.id), name.as_deref(), node)
     }
 
-    /// The same as `start`, but it reads no environment, and gives each line to `write`, without a line break. `name`
-    /// is Partita's name for the node. With the crate `partita-host`, those are `Io::trace_line` and `Io::name`.
+    /// Like `start`, but it reads no environment, and gives each line to `write`, without a line break. `name` is Partita's name
+    /// for the node. With the crate `partita-host`, those are `Io::trace_line` and `Io::name`.
     pub fn start_with<S: Storage>(
         name: &str,
         write: impl FnMut(String) + Send + 'static,

@@ -9,7 +9,7 @@ use raft::prelude::{Message, MessageType};
 const LATEST_MS: u64 = 1_500;
 /// Each message of a leader puts off the election of its successor, before which a late answer can do no harm.
 const LATEST_FROM_LEADER_MS: u64 = 150;
-/// Of so many messages that come late, one does not also come in time. With more, a cluster would hardly keep a leader.
+/// One in this many messages that come late does not also come in time. With more, a cluster would hardly keep a leader.
 const DELAYED_ONE_IN: u64 = 6;
 
 /// Lets some messages of peers come up to 1.5 s late, and most of those also in time. Raft must bear that, but TCP hides it
@@ -20,7 +20,7 @@ pub struct Mangler {
 }
 
 impl Mangler {
-    /// It hits so many tenths of the messages.
+    /// A mangler that hits this many tenths of the messages.
     pub fn new(tenths: u64) -> Self {
         Self {
             tenths,

@@ -30,7 +30,7 @@ const TAIL_LINES: usize = 15;
 pub(crate) enum Deployment {
     /// Partita starts empty nodes on this machine.
     Here,
-    /// It starts them on other machines.
+    /// Partita starts empty nodes on other machines.
     OnHosts,
     /// The cluster already runs (`--attach`). Partita knows only the client address of each node, or its container.
     Attached,

@@ -64,7 +64,7 @@ enum Mode {
     Paced(Box<Pacer>),
     /// The run is in virtual time. Each fault gets a task at its millisecond. A guided run gets more faults as it goes.
     Timed(Timetable, mpsc::UnboundedReceiver<Change>),
-    /// The same in real time, where the guide follows the events of servers.
+    /// A guided run in real time, where the guide follows the events of servers.
     AtEvents(Box<AtEvents>),
 }
 

@@ -13,9 +13,9 @@ use partita_sql_workload::{Failure, Played};
 use crate::run::observe::recorder::Recorder;
 use crate::run::progress::Counts;
 
-/// So many valid test cases are recorded, and as many again that end in a crash.
+/// How many valid test cases are recorded. As many again are recorded that end in a crash.
 const VALID_KEPT: u64 = 200;
-/// So many are recorded for each reason not to judge them, and so many violations that were not shrunk.
+/// How many test cases are recorded for each reason not to judge them, and how many violations that were not shrunk.
 const OTHERS_KEPT: u64 = 30;
 /// Shrinking what was seen before may take one part in so many of the time.
 const REPEATS_SHARE: u32 = 3;
@@ -38,7 +38,7 @@ pub(super) struct Ledger {
     level: Level,
     /// What the history does not have yet.
     pub(super) tally: Tally,
-    /// Of all test cases: `ok` were judged, `info` were not, and `fail` did not begin.
+    /// The counts of all test cases: `ok` were judged, `info` were not, and `fail` did not begin.
     pub(super) counts: Counts,
     pub(super) last_error: Option<Failure>,
     /// Why the statements with known answers allow no pass.
@@ -46,10 +46,10 @@ pub(super) struct Ledger {
     /// The test case of the violation that the report will show first.
     pub(super) first: Option<(Shrinking, TestCase)>,
     kept: BTreeMap<&'static str, u64>,
-    /// Of each shrunk test case: its forms, whether it crashes, and its anomaly.
+    /// For each shrunk test case: its forms, whether it crashes, and its anomaly.
     seen: BTreeSet<(Vec<String>, bool, &'static str)>,
     spent_on_repeats: Duration,
-    /// They are recorded last, so that a report begins with a new one.
+    /// The known findings. They are recorded last, so that a report begins with a new one.
     known: Vec<Found>,
 }
 

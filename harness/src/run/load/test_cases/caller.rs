@@ -18,11 +18,11 @@ use crate::run::cluster::startup::LiveCluster;
 
 pub(super) struct Caller<'a> {
     live: &'a LiveCluster,
-    /// It names the test case.
+    /// The key that names the test case.
     key: Value,
     /// Only the models of a map know restarts, and calls that must change nothing.
     is_on_map: bool,
-    /// That of the clients which are made from now on.
+    /// The padding for the clients that are made from now on.
     pub(super) padding: Option<Padding>,
     process: u64,
     /// How many clients were made.
@@ -31,11 +31,11 @@ pub(super) struct Caller<'a> {
     idle: [Option<Box<dyn Client>>; 2],
     restarts: Restarts,
     restart_argument: Value,
-    /// Those of this test case.
+    /// The events of this test case.
     events: Vec<OpEvent>,
     /// The functions that have succeeded in any test case.
     pub(super) worked: BTreeSet<&'static str>,
-    /// Those that have returned data in any test case, which shows that the client can read their answers.
+    /// The functions that have returned data in any test case, which shows that the client can read their answers.
     understood: BTreeSet<String>,
 }
 

@@ -144,7 +144,7 @@ pub(super) fn with_failed_calls(
     all
 }
 
-/// One of these faults, or none for a clean reopen.
+/// Draws one of these faults, or `None` for a clean reopen.
 fn draw(plan: &Plan, faults: &[&'static dyn Fault], may_aim: bool, rng: &mut Random) -> Option<FaultStep> {
     let weight = |it: &&dyn Fault| if fails_a_call(*it) { 3 } else { 1 };
     let fault = *faults

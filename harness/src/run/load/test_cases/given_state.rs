@@ -18,7 +18,7 @@ use crate::run::cluster::fresh_start;
 const DAMAGED_START_LIMIT: std::time::Duration = std::time::Duration::from_secs(10);
 
 impl CrashState {
-    /// The same with a flipped bit; `None` if no file with checksums has data.
+    /// A copy of this state with a flipped bit, or `None` if no file with checksums has data.
     pub(super) fn damaged(&self, plan: &Plan, seed: u64) -> Option<CrashState> {
         let mut state = self.clone();
         let (file, offset) = state.tree.flip_bit(plan.target.facts().checksums, seed)?;

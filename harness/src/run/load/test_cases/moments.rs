@@ -33,7 +33,7 @@ pub(super) enum During {
     Step,
     /// The instant after that.
     Rest,
-    /// The same, while the failed call of this step is in force.
+    /// The instant after the last of its steps, while the failed call of the step at this position is in force.
     FailedCall(usize),
     /// The restart after the crash of this step.
     Recovery(usize),

@@ -18,7 +18,7 @@ use super::moments::{Lived, Moment};
 const NEW: [f64; 3] = [16.0, 4.0, 1.0];
 /// The rate of the moments between two steps, where all that was written has been promised.
 const BETWEEN_STEPS: f64 = 2.0;
-/// So many steps cost about as much as all else in a test case.
+/// How many steps cost about as much as all else in a test case.
 const STEPS_PER_TEST_CASE: usize = 25;
 /// No group has more turns in one test case.
 const TURNS_MAX: usize = 64;
@@ -30,7 +30,7 @@ pub(super) struct Way {
     pub(super) how: &'static str,
     /// Whether it must repeat the test case up to that moment, so that early moments are cheaper.
     repeats: bool,
-    /// It with each of the test case's options.
+    /// The contexts of this way with each of the test case's options.
     with_options: Vec<Context>,
 }
 
@@ -56,7 +56,7 @@ pub(super) struct Turn<'a> {
 }
 
 impl Turn<'_> {
-    /// Those that it covers.
+    /// The contexts that this turn covers.
     pub(super) fn contexts(&self) -> Vec<Context> {
         [&self.way.with_options[..], &[self.context]].concat()
     }

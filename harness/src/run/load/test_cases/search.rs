@@ -35,7 +35,7 @@ const STATES_TIMES: [f64; 2] = [6.0, 0.7];
 const STATES_MIN: usize = 2;
 /// Further variants of a test case begin only within this part of the time limit.
 const PART_OF_RUN: u32 = 3;
-/// So many losses are drawn at one moment for a crash that can leave any part of what was not synced.
+/// How many losses are drawn at one moment for a crash that can leave any part of what was not synced.
 const LOSSES: usize = 8;
 /// How often the steps of a suspect are tried, before its state is taken as it is.
 const REPEATS: u32 = 2;
@@ -46,7 +46,7 @@ struct Suspect {
     failure: Failure,
     place: Place,
     state: CrashState,
-    /// They lead to the same state if the store makes the same calls again.
+    /// The steps that lead to the same state if the store makes the same calls again.
     steps: Vec<TestCaseStep>,
     events: Vec<OpEvent>,
     inventory: Inventory,
@@ -57,7 +57,7 @@ struct Suspect {
 
 pub(super) struct Search<'a> {
     plan: &'a Plan,
-    /// The same with the options of the last drawn test case.
+    /// The plan with the options of the last drawn test case.
     pub(super) own: Plan,
     /// `None` if test cases are not recorded. Their faults then wait for any crash point.
     disk: Option<RecordedDisk<'a>>,

@@ -18,7 +18,7 @@ const UNKNOWN_MAX: u32 = 6;
 pub(super) enum CallOutcome {
     Succeeded,
     Failed,
-    /// It has failed, and a fault that has struck is still in force.
+    /// The call has failed, and a fault that has struck is still in force.
     FailedUnderFault,
 }
 

@@ -39,7 +39,8 @@ pub(super) enum Trouble {
     Down,
     /// This function failed for so long, last with this error.
     Stuck(&'static str, Duration, Option<String>),
-    /// The same for one that has never succeeded, or whose result was not found in the answer. Then the definition is as likely to be wrong.
+    /// This function has never succeeded, or its result was not found in the answer. Then the definition is as likely to be wrong
+    /// as the store.
     NeverWorked(&'static str, Option<String>),
     Interrupted,
 }
@@ -65,7 +66,7 @@ pub(super) struct TestCase<'a> {
     pub(super) number: u64,
     /// Whether it ends early when the time of the load is up.
     is_timed: bool,
-    /// Those of its starts, in turn.
+    /// The commands of the store's starts, in turn.
     pub(super) commands: Vec<CommandSpec>,
     pub(super) inventory: Inventory,
     left: VecDeque<TestCaseStep>,

@@ -16,18 +16,19 @@ use super::standing::READS;
 use crate::plan::{Plan, TestCaseStep, failpoints};
 use crate::run::clients::maintenance::VERIFY;
 
-/// So many variants of a test case have a crash.
+/// How many variants of a test case have a crash.
 const CRASHES: usize = 2;
-/// So many have a failed call, and then all of the next that are in a new context. Beyond that, another test case offers more.
+/// How many variants have a failed call. Up to the second number, further ones do if they are in a new context. Beyond that,
+/// another test case offers more.
 const FAILED_CALLS: [usize; 2] = [4, 10];
-/// One of these is how many later steps use the disk. Few keep it quick, and overwrite nothing; some damage shows only after many.
+/// The choices for how many later steps use the disk. Few keep it quick, and overwrite nothing; some damage shows only after many.
 const WRITING_STEPS: [usize; 6] = [1, 2, 3, 5, 8, 20];
 /// The ways in which any call can fail. Other than for a write, they differ only in the error, and count as the first.
 const ERRORS: [&str; 2] = ["error", "short-then-error"];
 
 pub(super) struct Variant {
     pub(super) steps: Vec<TestCaseStep>,
-    /// So many of them come before its fault.
+    /// How many of the steps come before the variant's fault.
     pub(super) shared_steps: usize,
     pub(super) fault: &'static str,
     pub(super) fails_a_call: bool,
@@ -36,7 +37,7 @@ pub(super) struct Variant {
     pub(super) contexts: Vec<Context>,
 }
 
-/// Those that are worth a test case, the best first.
+/// The variants that are worth a test case, the best first.
 pub(super) fn of(
     plan: &Plan,
     lived: &Lived,

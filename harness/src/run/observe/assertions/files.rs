@@ -35,7 +35,7 @@ pub(super) struct NodeFiles {
     pub(super) folder: PathBuf,
     /// How far each file that was moved aside has been read.
     offsets: Vec<u64>,
-    /// The same for the file that stays once there are too many.
+    /// How far the file has been read that stays once there are too many.
     shared_offset: u64,
 }
 

@@ -52,9 +52,9 @@ pub(super) struct Assertion {
     pub(super) message: String,
     /// Whether it held; none if it is only declared.
     pub(super) held: Option<bool>,
-    /// As in `log.go:41 (append)`.
+    /// The place in the source, such as `log.go:41 (append)`.
     pub(super) place: Option<String>,
-    /// As JSON.
+    /// The details, as JSON.
     pub(super) details: Option<String>,
 }
 
@@ -319,7 +319,7 @@ pub(super) mod tests {
         }
     }
 
-    /// As Rust's SDK writes it.
+    /// A line as Rust's SDK writes it.
     pub(in crate::run::observe::assertions) fn sorted(held: Option<bool>, details: &str) -> String {
         let (hit, condition) = (held.is_some(), held == Some(true));
         format!(

@@ -72,7 +72,7 @@ enum Response {
     Success,
 }
 
-/// Those that can be demanded, the best first.
+/// The responses that can be demanded, the best first.
 const LEVELS: [Response; 3] = [Response::Success, Response::Refusal, Response::Error];
 
 /// An operation that has ended. Times are on the run's clock.
@@ -468,7 +468,7 @@ impl ServiceRecord {
         failures
     }
 
-    /// The same among all demands that were tested after a time.
+    /// The demands that have failed too often for chance, among all that were tested after this time.
     pub(crate) fn failures_after(&self, time: u64) -> Vec<RecoveryFailure> {
         self.failures(self.demands(), time)
     }

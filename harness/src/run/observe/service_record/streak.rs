@@ -2,9 +2,9 @@
 
 use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
 
-/// So many errors in a row are no coincidence,
+/// This many errors in a row are no coincidence.
 const ERRORS_MIN: u64 = 10;
-/// nor are so many timeouts.
+/// This many timeouts in a row are no coincidence.
 const TIMEOUTS_MIN: u64 = 2;
 
 /// Times are on the run's clock.

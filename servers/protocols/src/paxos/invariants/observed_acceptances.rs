@@ -15,7 +15,7 @@ pub(super) struct Acceptances {
     quorum: usize,
 }
 
-/// Those of one instance.
+/// The proposals and acceptances of one instance.
 #[derive(Debug, Default)]
 pub(super) struct History {
     /// The proposals, by their ballots.

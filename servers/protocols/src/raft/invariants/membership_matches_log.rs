@@ -9,9 +9,9 @@ use crate::{Invariant, Observed, Role};
 /// one that was compacted (Raft paper 6 and 7).
 #[derive(Debug, Default)]
 pub struct Configuration {
-    /// Those that leaders put into their logs, by index and term, and that may yet be committed.
+    /// The configurations that leaders put into their logs and that may yet be committed, by index and term.
     proposed: BTreeMap<(u64, u64), Membership>,
-    /// Those that were committed, by index.
+    /// The configurations that were committed, by index.
     committed: BTreeMap<u64, Membership>,
 }
 

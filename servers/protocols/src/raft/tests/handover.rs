@@ -9,7 +9,7 @@ fn transfer(request: u64, to: Option<usize>) -> Input<Message> {
     }
 }
 
-/// The first of three, leading term 2, of which n2 has all and n3 nothing.
+/// The first of three nodes, leading term 2. n2 has its whole log, and n3 has nothing.
 fn leading() -> Raft {
     let mut raft = recovered(3, 1, &[], None);
     elect(&mut raft);

@@ -6,7 +6,7 @@ use super::*;
 /// faster by a tenth; less one that may be almost over.
 const LEASE_TICKS: u32 = 43;
 
-/// The first of three, leading term 2 with leases, its first entry committed.
+/// The first of three nodes, leading term 2 with leases, with its first entry committed.
 fn leading(defect: Option<&'static Defect>) -> Raft {
     let mut raft = recovered(3, 1, &[], defect);
     raft.config.lease_reads = true;

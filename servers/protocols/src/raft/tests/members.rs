@@ -25,7 +25,7 @@ fn joint(old: &[usize], new: &[usize]) -> Membership {
     of(old).joint(new.iter().map(|&number| n(number)))
 }
 
-/// The first of three, leading term 2, with its first entry committed.
+/// The first of three nodes, leading term 2, with its first entry committed.
 fn leading(defect: Option<&'static Defect>) -> Raft {
     let mut raft = recovered(3, 1, &[], defect);
     elect(&mut raft);
@@ -292,7 +292,7 @@ fn a_learner_wins_without_its_own_vote_and_hands_over_at_its_first_commit() {
     assert_eq!((raft.status().role, raft.commit), (Role::Learner, 2));
 }
 
-/// It holds the one copy of a membership in which it has no vote, and without it nobody can win.
+/// The node holds the one copy of a membership in which it has no vote, and without this node nobody can win.
 #[test]
 fn a_node_campaigns_while_its_removal_is_not_committed() {
     let mut raft = recovered(3, 1, &[1], None);

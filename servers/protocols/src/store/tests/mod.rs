@@ -112,7 +112,7 @@ fn part(access: Access, key: &str, value: Value) -> Part {
     }
 }
 
-/// One of every operation, on an object of its own type.
+/// One operation of every kind, each on an object of its own type.
 fn one_of_each() -> Vec<Operation> {
     let key = |key: &str| key.to_owned();
     vec![

@@ -64,7 +64,7 @@ impl Cluster {
         cluster
     }
 
-    /// The same, started, with a primary.
+    /// A cluster of this size that has started and has a primary.
     fn running(size: usize) -> Cluster {
         let mut cluster = Cluster::new(size);
         (1..=size).for_each(|node| cluster.start(node));

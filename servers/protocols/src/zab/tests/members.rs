@@ -53,7 +53,7 @@ fn a_new_member_is_synchronized_first_and_both_quorums_commit_the_change() {
     assert!(done(&acknowledge(&mut zab, 4, z(2, 2)), 1));
 }
 
-/// It was synchronized in its earlier incarnation, with a disk that it has no more.
+/// The node was synchronized in its earlier incarnation, with a disk that it no longer has.
 #[test]
 fn a_removed_node_that_returns_with_an_empty_disk_is_synchronized_again() {
     let mut zab = leader(&[(1, 1)], None);

@@ -35,7 +35,7 @@ pub(super) struct Delivery<'a> {
 pub(super) enum Order {
     Next,
     AfterGap,
-    /// The same message or a later one has come before.
+    /// This message or a later one has come before.
     Late,
 }
 

@@ -10,7 +10,7 @@ use crate::io::Message;
 const LATEST_MS: u64 = 1_500;
 /// Each message of a leader puts off the election of its successor, before which a late answer can do no harm.
 const LATEST_FROM_LEADER_MS: u64 = 150;
-/// Of so many messages that come late, one does not also come in time. With more, a cluster would hardly keep a leader.
+/// One in this many messages that come late does not also come in time. With more, a cluster would hardly keep a leader.
 const DELAYED_ONE_IN: u64 = 6;
 
 pub(super) struct Mangler {
@@ -19,7 +19,7 @@ pub(super) struct Mangler {
 }
 
 impl Mangler {
-    /// It hits so many tenths of the messages.
+    /// A mangler that hits this many tenths of the messages.
     pub fn new(tenths: u64) -> Self {
         Self {
             tenths,
