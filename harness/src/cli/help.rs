@@ -104,8 +104,9 @@ const EXAMPLES: [(&str, &[&str], &str); 8] = [
 ];
 
 const EXIT_CODES: &str = "\
-Exit codes: 0 valid (also a weak pass), 1 invalid (a violation), 2 unknown (the checker gave up),
-3 not exercised (too few operations or faults to judge), 254 usage, 255 harness failure.";
+Exit codes: 0 valid (also a weak pass), 1 invalid (a violation), 2 unknown (a sign of a bug without
+proof, or the checker gave up), 3 not exercised (a promise was not tested), 254 usage,
+255 harness failure.";
 
 /// The other options of the commands in [`COMMON`], by heading. A name means the same in every command that has it.
 const OPTIONS: [(&str, &str); 14] = [
