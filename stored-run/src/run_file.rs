@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 /// The version of a run's directory. A directory without a manifest has version 1.
 pub const VERSION: u32 = 2;
 
-/// A file of a run. `docs/reference/formats.md` has the members of each.
+/// A file of a run. `harness/schemas/output` has the members of each.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RunFile {
     /// The version of the directory, and the lengths of its files.

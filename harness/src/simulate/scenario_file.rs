@@ -58,15 +58,15 @@ pub(crate) mod tests {
             .unwrap()
             .scenario(7, Options::default())
             .unwrap();
-        assert_documented("scenario", &json(&drawn).unwrap());
+        assert_documented("scenario.json", &json(&drawn).unwrap());
         let guided = Scenario {
             options: drawn.options.guided(7),
             ..drawn.clone()
         };
-        assert_documented("scenario", &json(&guided).unwrap());
+        assert_documented("scenario.json", &json(&guided).unwrap());
         let small = small();
         let told = json(&small).unwrap();
-        assert_documented("scenario", &told);
+        assert_documented("scenario.json", &told);
         assert_eq!(serde_json::from_value::<Scenario>(told.clone()).unwrap(), small);
         insta::assert_snapshot!("scenario-json", format!("{told:#}"));
     }

@@ -156,7 +156,7 @@ fn a_night_lists_its_groups_and_passes_once_they_are_known() {
     fs::write(home.join("nightly.toml"), matrix).unwrap();
     for (status, verdict) in [("new", "invalid"), ("known", "valid")] {
         let told = result(home, &format!("matrix --seed 1 --dir {status}"));
-        assert_documented("partita matrix --json", &told);
+        assert_documented("result.json", &told);
         assert_eq!(told["verdict"], verdict, "{told}");
         assert_eq!(needs(&told["groups"]["map"], status), object!([["batch()"]]));
         let page = fs::read_to_string(home.join(status).join("index.html")).unwrap();

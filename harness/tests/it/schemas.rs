@@ -450,3 +450,35 @@ fn a_new_definition_names_its_schema_and_the_others_come_on_request() {
     new(&["later", "--with", "schemas"]);
     new(&["later"]);
 }
+
+/// An object that names its members but allows others would let an undocumented member pass the tests of the output.
+#[test]
+fn the_schemas_of_output_describe_each_member_and_allow_no_other() {
+    fn check(part: &Value, file: &Path) {
+        if part["properties"].is_object() {
+            let others = &part["additionalProperties"];
+            assert!(
+                *others == false || others.is_object(),
+                "{}: {part}",
+                file.display()
+            );
+            for (name, member) in keys(part) {
+                assert!(member["description"].is_string(), "{}: {name}", file.display());
+            }
+        }
+        let members = part.as_object().into_iter().flat_map(|it| it.values());
+        members.chain(items(part)).for_each(|it| check(it, file));
+    }
+    let all = files(&root().join("harness/schemas/output"), &["json"]);
+    assert!(all.len() > 20);
+    for file in all {
+        check(&serde_json::from_slice(&fs::read(&file).unwrap()).unwrap(), &file);
+    }
+}
+
+#[test]
+#[should_panic(expected = "unheard-of")]
+fn an_undocumented_member_of_the_output_is_noticed() {
+    let value = json!({"format": 2, "files": {}, UNKNOWN: 1});
+    crate::formats::assert_documented("partita-run.json", &value);
+}

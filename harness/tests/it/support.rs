@@ -197,7 +197,7 @@ pub(crate) fn json(output: &Output) -> serde_json::Value {
     serde_json::from_slice(&output.stdout).unwrap_or_else(|error| panic!("{error}: {}", printed(output)))
 }
 
-/// Checks a run's output and files against docs/reference/formats.md.
+/// Checks a run's output and files against their schemas.
 pub(crate) fn assert_run_documented(told: &serde_json::Value) {
     let directory = Path::new(told["run_dir"].as_str().unwrap());
     let read = |name: &str| std::fs::read_to_string(directory.join(name)).unwrap();

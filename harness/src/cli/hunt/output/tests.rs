@@ -178,7 +178,7 @@ fn crash_points_are_stored_as_documented() {
     let counts = json!({"seen": {"load": 1}, "before": {}, "after": {}, "awaited_ms": 0});
     let mut corpus = three_runs();
     corpus.crash_points = serde_json::from_value(json!({"link of a following start": counts})).unwrap();
-    assert_documented("object of crash point counts", &json!(corpus.crash_points));
+    assert_documented("crash-points.json", &json!(corpus.crash_points));
 }
 
 #[test]
