@@ -321,3 +321,17 @@ fn the_plan_that_is_built_in_leaves_out_what_is_not_installed() {
         "{text}"
     );
 }
+
+#[test]
+fn the_definition_in_the_readme_is_a_part_of_the_shipped_one() {
+    let readme = Page::read(&root().join("README.md"));
+    let shown: toml::Table = toml::from_str(readme.sample("ovsdb.toml").unwrap()).unwrap();
+    let shipped = fs::read_to_string(root().join("target-adapters/definitions/ovsdb/ovsdb.toml")).unwrap();
+    let shipped: toml::Table = toml::from_str(&shipped).unwrap();
+    assert!(shown.contains_key("node") && shown.contains_key("client"));
+    for (name, table) in &shown {
+        for (key, value) in table.as_table().unwrap() {
+            assert_eq!(*value, shipped[name][key.as_str()], "[{name}] {key}");
+        }
+    }
+}
