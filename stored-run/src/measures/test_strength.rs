@@ -1,4 +1,4 @@
-//! How hard a run tested, and when that makes a pass weak. docs/reference/reports.md gives the reasons for the thresholds.
+//! How hard a run tested, and when that makes a pass weak. docs/start/concepts.md gives the reasons for the thresholds.
 
 use partita_history::History;
 

@@ -20,8 +20,16 @@ fn the_pages_of_keys_are_current() {
         let how = format!(
             "`partita new . --with schemas` writes this page as a JSON Schema, `{name}.schema.json`.\n\n"
         );
-        let mut text = section(&schema, "#", &schema.root) + &how;
-        text.extend(parts.into_iter().map(|it| section(&schema, "##", it)));
+        let common = common_keys(&schema, &parts);
+        let mut text = section(&schema, "#", &schema.root, &common) + &how;
+        text.extend(parts.iter().map(|it| section(&schema, "##", it, &common)));
+        if !common.is_empty() {
+            let rows = common
+                .iter()
+                .map(|(key, it)| [code([key]), kind(&schema, it), description(it)]);
+            text += "## Common keys\n\nThese keys mean the same in each table that takes them.\n\n";
+            text += &table(["key", "type", "meaning"], rows);
+        }
         assert_current(
             &format!("keys/{page}"),
             &format!("harness/schemas/{name}.schema.json"),
@@ -45,10 +53,47 @@ fn description(part: &Value) -> String {
         .to_owned()
 }
 
-fn section(schema: &Schema, level: &str, part: &Value) -> String {
+/// The name of a key, and its schema.
+type Key<'a> = (&'a str, &'a Value);
+
+fn keys_in_order<'a>(schema: &Schema, part: &'a Value) -> Vec<Key<'a>> {
     let mut all = Vec::from_iter(keys(part));
     let text = &schema.text[start(schema, part)..];
     all.sort_by_key(|(key, _)| text.find(&format!("  \"{key}\": {{")));
+    all
+}
+
+/// The keys that three parts or more describe alike, such as those of a request.
+fn common_keys<'a>(schema: &Schema, parts: &[&'a Value]) -> Vec<Key<'a>> {
+    let all = Vec::from_iter(parts.iter().flat_map(|it| keys_in_order(schema, it)));
+    let mut common = Vec::new();
+    for key in &all {
+        if all.iter().filter(|other| *other == key).count() >= 3 && !common.contains(key) {
+            common.push(*key);
+        }
+    }
+    common
+}
+
+/// Whether the section of a key's table begins with all that the key's own description says.
+fn is_told_in_its_section(schema: &Schema, key: &Value) -> bool {
+    branches(key)
+        .filter_map(|it| schema.referred(it)?["description"].as_str())
+        .any(|it| it.starts_with(&description(key)))
+}
+
+/// A sentence that names keys in place of their rows. Empty without keys.
+fn further_keys(what: &str, keys: &[Key<'_>]) -> String {
+    match keys {
+        [] => String::new(),
+        _ => format!("It also takes {what}: {}.\n\n", code(keys.iter().map(|it| it.0))),
+    }
+}
+
+fn section(schema: &Schema, level: &str, part: &Value, common: &[Key<'_>]) -> String {
+    let mut all = keys_in_order(schema, part);
+    let common = Vec::from_iter(all.extract_if(.., |it| common.contains(it)));
+    let tables = Vec::from_iter(all.extract_if(.., |it| is_told_in_its_section(schema, it.1)));
     let aliases =
         Vec::from_iter(all.extract_if(.., |it| description(it.1).starts_with("Another spelling of")));
     let rows = all.into_iter().map(|(key, it)| {
@@ -69,10 +114,12 @@ fn section(schema: &Schema, level: &str, part: &Value) -> String {
     });
     let values = branches(part).filter_map(|it| Some([code([it["enum"][0].as_str()?]), description(it)]));
     format!(
-        "{level} {}\n\n{}\n\n{}{}",
+        "{level} {}\n\n{}\n\n{}{}{}{}",
         part["title"].as_str().unwrap(),
         description(part),
         table(["key", "type", "meaning"], rows),
+        further_keys("these [common keys](#common-keys)", &common),
+        further_keys("these tables, which have sections below", &tables),
         table(["value", "meaning"], values)
     )
 }

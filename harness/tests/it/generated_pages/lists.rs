@@ -1,8 +1,7 @@
 //! The pages of all that `partita list` knows, without what depends on the machine.
 
-use partita_nemesis::fault::{self, SETS};
+use partita_nemesis::fault::{self, FaultFacts, SETS};
 use partita_nemesis::sandbox::NetworkKind;
-use partita_protocols::Defect;
 use partita_targets::SHIPPED;
 
 use super::{assert_current, code, table};
@@ -16,7 +15,6 @@ fn the_pages_of_lists_are_current() {
         ("workloads", workloads()),
         ("models", models()),
         ("targets", targets()),
-        ("defects", defects()),
     ] {
         assert_current(&format!("lists/{page}"), "the registry", &text);
     }
@@ -49,51 +47,77 @@ fn plain_table(list: &str) -> String {
     )
 }
 
+/// What a fault needs beyond processes on loopback, with a link to what the manual says of it.
+fn needs(facts: &FaultFacts) -> String {
+    let all = [
+        (
+            !facts.networks.contains(&NetworkKind::Proxy),
+            "[namespaces](../faults.md#networks)",
+        ),
+        (facts.needs_disks, "[disks](../faults.md#disks)"),
+        (facts.changes_clocks, "[clocks](../faults.md#clocks)"),
+        (
+            facts.needs.is_some(),
+            "[the target's support](../faults.md#members-leaders-and-snapshots)",
+        ),
+        (facts.needs_maintenance, "etcd"),
+        (facts.needs_other_program, "[`--binary-b`](../faults.md#upgrades)"),
+        (facts.runs_twins, "[Maelstrom's nodes](../faults.md#twins)"),
+        (facts.needs_real_time, "real time"),
+    ];
+    Vec::from_iter(
+        all.into_iter()
+            .filter_map(|(is_needed, what)| is_needed.then_some(what)),
+    )
+    .join(", ")
+}
+
+/// One row for all faults that have the same shapes.
+fn shapes_of_faults() -> String {
+    let mut groups: Vec<(Vec<&str>, String)> = Vec::new();
+    for fault in fault::all() {
+        let on_request = fault.facts().shapes_on_request;
+        let shapes = code(fault.shapes().iter().chain(on_request).map(|it| it.name));
+        match groups.iter_mut().find(|group| group.1 == shapes) {
+            Some((names, _)) => names.push(fault.name()),
+            None => groups.push((vec![fault.name()], shapes)),
+        }
+    }
+    table(
+        ["faults", "their shapes"],
+        groups.into_iter().map(|(names, shapes)| [code(names), shapes]),
+    )
+}
+
 fn faults() -> String {
     let rows = fault::all().map(|fault| {
-        let facts = fault.facts();
         let sets = SETS
             .iter()
             .filter(|set| set.faults().any(|it| it.name() == fault.name()));
         [
             code([fault.name()]),
             fault.summary().to_owned(),
-            code(
-                fault
-                    .shapes()
-                    .iter()
-                    .chain(facts.shapes_on_request)
-                    .map(|it| it.name),
-            ),
             code(sets.map(|it| it.name)),
-            code(
-                facts
-                    .networks
-                    .iter()
-                    .filter(|_| facts.networks != NetworkKind::ALL),
-            ),
+            needs(&fault.facts()),
         ]
     });
     let own_shapes = listed("faults")
         .into_iter()
         .filter(|(name, _)| name.contains(':'));
     format!(
-        "# All faults\n\n`--nemesis` takes these names. `partita doctor -v` shows which faults work on your machine.\n\n{}\
-         ## Shapes\n\nA shape says which nodes or links a fault hits, as in `kill:leader`.\n\n{}\
+        "# All faults\n\n`--nemesis` takes these names, and a schedule can give them [settings](../keys/schedules.md#settings). A few \
+         faults have [further needs](../faults.md#what-faults-need), and `partita doctor -v` shows which work on your machine.\n\n{}\
+         ## Shapes\n\nA shape says which nodes or links a fault hits, as in `kill:leader`.\n\n{}{}\
          These shapes have a meaning of their own for one fault:\n\n{}\
-         ## Sets\n\n`--nemesis` also takes the name of a set. A fault that is in no set has to be named.\n\n{}\
-         ## Settings\n\nA schedule can give these in `settings`.\n\n{}",
-        table(
-            ["name", "effect", "shapes", "sets", "only with `--network`"],
-            rows
-        ),
+         ## Sets\n\n`--nemesis` also takes the name of a set. A fault that is in no set has to be named.\n\n{}",
+        table(["name", "effect", "sets", "needs"], rows),
+        shapes_of_faults(),
         plain_table("shapes"),
         table(
             ["name", "meaning"],
             own_shapes.map(|(name, summary)| [code([name]), summary])
         ),
         plain_table("sets"),
-        plain_table("settings"),
     )
 }
 
@@ -153,27 +177,4 @@ fn targets() -> String {
         table(["name", "system", "Debian package"], rows),
         table(["name", "system"], variants),
     )
-}
-
-fn defects() -> String {
-    let mut text = String::from(
-        "# All deliberate bugs\n\n`--defect` switches one of these bugs on in a built-in server. `partita list defects` also says \
-         which rule each breaks, where it was seen, and which workload exposes it.\n\n",
-    );
-    for protocol in std::collections::BTreeSet::from_iter(Defect::all().map(|it| it.protocol)) {
-        let rows = Defect::all().filter(|it| it.protocol == protocol).map(|it| {
-            [
-                code([it.name]),
-                it.summary.to_owned(),
-                code(it.anomalies.iter().copied().chain(it.invariant)),
-                code(it.faults),
-            ]
-        });
-        let heading = protocol.map_or("Several protocols".to_owned(), |it| code([it]));
-        text += &format!(
-            "## {heading}\n\n{}",
-            table(["name", "bug", "shows as", "under"], rows)
-        );
-    }
-    text
 }

@@ -1,5 +1,5 @@
 //! The rules of our disks: when a change is durable, and what a power cut leaves of the others. They touch no file and read no
-//! clock. `docs/reference/fault-mechanisms.md` has them as tables, and `linux_tests` holds them to real file systems.
+//! clock. `docs/reference/faults.md` has them as tables, and `linux_tests` holds them to real file systems.
 //!
 //! | module | says |
 //! |---|---|
