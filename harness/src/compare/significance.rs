@@ -1,14 +1,8 @@
 //! Confidence intervals for the difference between two sides.
 
-use crate::statistics::wilson;
+use statrs::distribution::{ContinuousCDF as _, StudentsT};
 
-/// Quantiles of Student's t distribution at 0.975, for 1 to 30 degrees of freedom: for intervals of 95 %.
-const T: [f64; 30] = [
-    12.706, 4.303, 3.182, 2.776, 2.571, 2.447, 2.365, 2.306, 2.262, 2.228, 2.201, 2.179, 2.160, 2.145, 2.131,
-    2.120, 2.110, 2.101, 2.093, 2.086, 2.080, 2.074, 2.069, 2.064, 2.060, 2.056, 2.052, 2.048, 2.045, 2.042,
-];
-/// For more degrees of freedom: that of 30, which is a little too careful.
-const T_MANY: f64 = 2.042;
+use crate::statistics::wilson;
 
 /// A mean, and its interval of 95 %.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -51,7 +45,7 @@ fn interval(values: &[f64]) -> Option<Interval> {
     }
     let mean = values.iter().sum::<f64>() / n as f64;
     let variance = values.iter().map(|value| (value - mean).powi(2)).sum::<f64>() / (n - 1) as f64;
-    let t = T.get(n - 2).copied().unwrap_or(T_MANY);
+    let t = StudentsT::new(0.0, 1.0, (n - 1) as f64).ok()?.inverse_cdf(0.975);
     let spread = t * (variance / n as f64).sqrt();
     Some(Interval {
         mean,

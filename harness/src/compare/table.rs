@@ -2,6 +2,9 @@
 
 use std::fmt::Write as _;
 
+use comfy_table::CellAlignment::{Left, Right};
+use comfy_table::{Table, presets};
+
 use super::measurements::Side;
 use super::significance::{Change, Interval, change, difference};
 
@@ -130,30 +133,15 @@ pub(crate) fn text(a: &Side, b: &Side, letter: &str) -> String {
         counts.collect::<Vec<_>>().join(", ")
     };
     let lines = lines(a, b);
-    let head = [
-        String::new(),
-        "A".to_owned(),
-        letter.to_owned(),
-        format!("{letter} compared with A"),
-    ];
-    let verdicts = ["verdicts".to_owned(), verdicts(a), verdicts(b), String::new()];
-    let of_line = |line: &Line| [&line.what, &line.a, &line.b, &line.change].map(String::clone);
-    let rows: Vec<[String; 4]> = [head, verdicts]
-        .into_iter()
-        .chain(lines.iter().map(of_line))
-        .collect();
-    let width = |column: usize| {
-        rows.iter()
-            .map(|row| row[column].chars().count())
-            .max()
-            .unwrap_or(0)
-    };
-    let [what, of_a, of_b] = [0, 1, 2].map(width);
-    let mut out = format!("A = {}\n{letter} = {}\n\n", a.name, b.name);
-    for [name, first, second, change] in &rows {
-        let row = format!("{name:<what$}  {first:>of_a$}  {second:>of_b$}  {change}");
-        let _ = writeln!(out, "{}", row.trim_end());
+    let mut table = Table::new();
+    table.load_style(presets::NOTHING);
+    table.add_row(["", "A", letter, &format!("{letter} compared with A")]);
+    table.add_row(["verdicts", &verdicts(a), &verdicts(b)]);
+    table.add_rows(lines.iter().map(|it| [&it.what, &it.a, &it.b, &it.change]));
+    for (column, alignment) in table.column_iter_mut().zip([Left, Right, Right, Left]) {
+        column.set_padding((0, 2)).set_cell_alignment(alignment);
     }
+    let mut out = format!("A = {}\n{letter} = {}\n\n{}\n", a.name, b.name, table.trim_fmt());
     if a.trials.max(b.trials) <= 1 && a.measures.values().all(|pairs| pairs.len() <= 1) {
         out.push_str("\nA single run per side gives no confidence interval: any difference may be chance.\n");
     } else if lines.iter().all(|line| !line.differs) {
