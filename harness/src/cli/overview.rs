@@ -11,8 +11,9 @@ use crate::text::console::{line, plain};
 /// The verdict, each test that has failed, and the findings. A hunt on one machine has no tests, and prints its figures instead.
 pub(super) fn text(it: &Overview<'_>) -> String {
     let mut text = format!(
-        "{}: {}\n{}\n",
+        "{}{}: {}\n{}\n",
         painted(it.verdict),
+        it.news(),
         plain(&it.reason),
         line(&it.work)
     );

@@ -1,5 +1,6 @@
 //! Why a fault of a set is not in a plan. Plans store the reason as a sentence, which only this file knows.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use partita_nemesis::fault;
@@ -71,6 +72,19 @@ impl Plan {
             .filter(move |(name, _)| has_replicas || !is_for_replicas(name))
     }
 
+    /// The faults that were left out only because of this machine, by their obstacle. Call it before there are threads.
+    pub(crate) fn obstacles(&self) -> BTreeMap<String, Vec<String>> {
+        let mut all: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for (name, why) in self.missed_faults() {
+            if let LeftOut::Impossible(why) = why
+                && fault::find(name).and_then(self.obstacle).as_ref() == Some(why)
+            {
+                all.entry(why.clone()).or_default().push(name.clone());
+            }
+        }
+        all
+    }
+
     /// A clause that names the faults which were asked for as part of a set, and which a pass says nothing about.
     pub(crate) fn faults_left_out(&self, was_used: impl Fn(&str) -> bool) -> Option<String> {
         let names = Vec::from_iter(
@@ -86,6 +100,17 @@ impl Plan {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::plan::nemesis::Obstacle;
+    use crate::plan::tests::asked_where;
+
+    #[test]
+    fn only_what_the_machine_lacks_is_an_obstacle() {
+        let no_fuse: Obstacle = |fault| fault.facts().needs_disks.then(|| "there is no /dev/fuse".into());
+        let obstacles = |obstacle| asked_where("raft --nemesis all", obstacle).unwrap().obstacles();
+        assert_eq!(obstacles(no_fuse).len(), 1);
+        assert!(obstacles(no_fuse)["there is no /dev/fuse"].contains(&"power-cut".to_owned()));
+        assert_eq!(obstacles(|_| None), BTreeMap::new());
+    }
 
     #[test]
     fn the_sentences_of_stored_plans_are_read_back_as_reasons() {

@@ -28,18 +28,18 @@ pub(super) fn junit(it: &Overview<'_>) -> String {
     );
     for (target, listing) in &it.findings {
         for (_, case) in listing.groups() {
-            let (seen, in_order) = (format!("{}: {}", case.status(), case.seen()), case.in_order());
+            let (seen, consequences) = (format!("{}: {}", case.status(), case.seen()), case.consequences());
             let stories = [case]
                 .into_iter()
-                .chain(&case.followed)
+                .chain(case.followed_in_run())
                 .map(|it| it.story.clone());
             let outcome = match case.fails() {
                 true => outcome(
                     Verdict::Invalid,
                     seen,
-                    [in_order, stories.collect()].concat().join("\n"),
+                    [consequences, stories.collect()].concat().join("\n"),
                 ),
-                false => Outcome::Skipped([vec![seen], in_order].concat().join("; ")),
+                false => Outcome::Skipped([vec![seen], consequences].concat().join("; ")),
             };
             // Among tests, the class tells the findings of one target from those of another.
             let class = if it.tests.is_empty() {

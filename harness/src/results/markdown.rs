@@ -18,7 +18,7 @@ pub(crate) fn markdown(it: &Overview<'_>) -> String {
     } else {
         "❌"
     };
-    let mut text = format!("## {sign} Partita: {}\n", it.verdict);
+    let mut text = format!("## {sign} Partita: {}{}\n", it.verdict, it.news());
     let lines = [&it.reason, &it.subject, &it.work].map(String::clone);
     text.extend(
         lines
@@ -52,7 +52,13 @@ pub(crate) fn markdown(it: &Overview<'_>) -> String {
         let command = it.worst_attempt().map_or(String::new(), |it| code(&it.command));
         [line(&it.name), it.verdict.to_string(), line(&it.reason), command]
     });
-    text + &table(["test", "verdict", "reason", "reproduce"], failed) + &folded("What was done", &it.details)
+    text += &table(["test", "verdict", "reason", "reproduce"], failed);
+    text.extend(
+        it.commands
+            .iter()
+            .map(|(label, command)| format!("\n{label}:\n\n{}", block(command))),
+    );
+    text + &folded("What was done", &it.details)
 }
 
 /// Text that stays as it is.

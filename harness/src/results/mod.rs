@@ -21,7 +21,7 @@ use partita_checker::Verdict;
 
 use self::nights::Night;
 use self::test::TestResult;
-use crate::triage::show::Listing;
+use crate::triage::show::{Listing, news};
 
 pub(crate) const PAGE: &str = "index.html";
 /// The result of a matrix run or of a shard, which exists only when that is over.
@@ -43,6 +43,8 @@ pub(crate) struct Overview<'a> {
     pub(crate) subject: String,
     /// What its runs were, in one line.
     pub(crate) work: String,
+    /// Commands that concern it as a whole, each with its label.
+    pub(crate) commands: Vec<(&'static str, String)>,
     pub(crate) warnings: Vec<String>,
     /// By target.
     pub(crate) findings: Vec<(&'a str, Listing<'a>)>,
@@ -71,6 +73,12 @@ pub(crate) struct Row<'a> {
 }
 
 impl Overview<'_> {
+    /// How many of the findings that fail it are new, in brackets that follow the verdict.
+    pub(crate) fn news(&self) -> String {
+        let news = news(self.findings.iter().flat_map(|(_, it)| &it.cases));
+        String::from_iter(news.map(|it| format!(" ({it})")))
+    }
+
     /// What a reader must know beside the verdict, in sentences.
     fn notes(&self) -> impl Iterator<Item = String> {
         let warnings = self.warnings.iter().map(|it| format!("Warning: {it}"));

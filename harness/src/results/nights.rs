@@ -61,7 +61,10 @@ impl Night {
                 self.started,
                 self.checkout()
             ),
-            None => format!("Started at {}. Git names no commit there.", self.started),
+            None => format!(
+                "Started at {}. The commit that was tested is unknown.",
+                self.started
+            ),
         }
     }
 }

@@ -1,139 +1,153 @@
-//! The page of a result: one HTML file without scripts, with links to the reports of its runs.
+//! The page of a result: one HTML file in the frame of a report, with links to the reports of its runs.
 
 use std::path::Path;
 
+use maud::{Markup, html};
 use partita_checker::Verdict;
 use partita_stored_run::RunFile;
 
 use super::nights::Night;
-use super::test::{Attempt, TestResult};
+use super::test::TestResult;
 use super::{Overview, Row};
-use crate::text::html_builder::Column::{Labeled, Long, Name, Number, Short};
-use crate::text::html_builder::{Frame, Html, bars, cells, html, mark, table};
+use crate::text::html::Column::{Labeled, Long, Name, Number, Short};
+use crate::text::html::{cells, colours, copied, mark, prose, table};
 
 pub(super) fn page(it: &Overview<'_>) -> String {
-    let verdicts = it.nights.iter().map(|it| it.verdict).chain([it.verdict]);
-    let verdicts = html!(
-        "<p>Each night, the latest last: {}",
-        Html::from_iter(verdicts.map(mark))
-    );
-    let findings = it.findings.iter();
-    let findings = findings.map(|(target, it)| html!("<h2>Findings in {}</h2>\n{}", target, it.html()));
+    let main = html! {
+        main #page {
+            header.banner.(colours(it.verdict)) {
+                div.told tabindex="0" {
+                    h1 { (mark(it.verdict)) (it.news()) span.name { (it.subject) } }
+                    p.reason { (prose(&it.reason)) }
+                }
+                @if it.findings.iter().any(|(_, it)| !it.cases.is_empty()) {
+                    nav.findings aria-label="Findings" { @for (_, listing) in &it.findings { (listing.links()) } }
+                }
+            }
+            div.strip {
+                @if !it.nights.is_empty() {
+                    p { "Each night, the latest last: " @for night in it.nights { (mark(night.verdict)) } (mark(it.verdict)) }
+                }
+                p.brief { (it.work) }
+            }
+            div.pane { section.panel aria-label="Evidence" tabindex="0" { (evidence(it)) } }
+            section.panel.side aria-label="What was tested" tabindex="0" { (side(it)) }
+        }
+    };
+    crate::text::html::page(&format!("{}, {}{}", it.command, it.verdict, it.news()), &main)
+}
+
+fn evidence(it: &Overview<'_>) -> Markup {
+    const CANARIES: &str = "Canaries: runs with a deliberate bug that must be found";
     let has_passed = |done: &TestResult| done.verdict == Verdict::Valid;
     let left = it.tests.iter().filter(|it| it.result.is_none());
-    let evidence = [
-        it.notes().map(|it| html!("<p>{}\n", it)).collect(),
-        findings.collect(),
-        tests("Failed", it, |row, done| !row.is_canary && !has_passed(done)),
-        tests(
-            "Canaries: runs with a deliberate bug that must be found",
-            it,
-            |row, _| row.is_canary,
-        ),
-        tests("Passed", it, |row, done| !row.is_canary && has_passed(done)),
-        list("Not done", left.map(|it| html!("{}", it.name))),
-        earlier_nights(it.nights),
-    ];
-    let runs = it.other_runs.iter();
-    let runs = Html::from_iter(runs.map(|(run, why)| html!("<li>{}\n", link(run, why))));
-    let side = [
-        bars(it.charts.iter().map(|(title, counts)| (&**title, counts.clone()))),
-        list("What was not checked", it.gaps.iter().map(|it| html!("{}", it))),
-        only_if(
-            !it.other_runs.is_empty(),
-            html!(
-                "<details><summary>Other runs that were kept</summary><ul>\n{}</ul></details>\n",
-                runs
-            ),
-        ),
-        only_if(
-            !it.details.is_empty(),
-            html!(
-                "<details><summary>All figures</summary><pre>{}</pre></details>\n",
-                it.details
-            ),
-        ),
-    ];
-    let frame = Frame {
-        verdict: it.verdict,
-        subject: it.subject.clone(),
-        reason: &it.reason,
-        findings: it.findings.iter().map(|(_, it)| it.links()).collect(),
-        strip: html!(
-            "{}<p class=\"brief\">{}\n",
-            only_if(!it.nights.is_empty(), verdicts),
-            it.work
-        ),
-        evidence: Html::from_iter(evidence),
-        side: Html::from_iter(side),
-    };
-    frame.page(&format!("{}, {}", it.command, it.verdict))
+    html! {
+        @for note in it.notes() { p { (prose(&note)) } }
+        @for (target, listing) in &it.findings { h2 { "Findings in " (target) } (listing.html()) }
+        (tests("Failed", it, |row, done| !row.is_canary && !has_passed(done)))
+        (tests(CANARIES, it, |row, _| row.is_canary))
+        (tests("Passed", it, |row, done| !row.is_canary && has_passed(done)))
+        (list("Not done", &Vec::from_iter(left.map(|it| it.name))))
+        (earlier_nights(it.nights))
+    }
 }
 
-fn only_if(is_shown: bool, part: Html) -> Html {
-    Html::from_iter(is_shown.then_some(part))
+fn side(it: &Overview<'_>) -> Markup {
+    let charts = Vec::from_iter(
+        it.charts
+            .iter()
+            .filter_map(|(title, counts)| chart(title, counts)),
+    );
+    html! {
+        @if !charts.is_empty() {
+            h2 { "What was reached" }
+            div.bars { @for chart in charts { (chart) } }
+        }
+        (list("What was not checked", &it.gaps))
+        @for (label, command) in &it.commands { h2 { (label) } (copied(command)) }
+        @if !it.other_runs.is_empty() {
+            details {
+                summary { "Other runs that were kept" }
+                ul { @for (run, why) in &it.other_runs { li { (link(run, why)) } } }
+            }
+        }
+        @if !it.details.is_empty() {
+            details {
+                summary { "All figures" }
+                pre { @for line in it.details.lines() { (prose(line)) "\n" } }
+            }
+        }
+    }
 }
 
-fn link(run: &Path, text: &str) -> Html {
-    html!("<a href=\"{}\">{}</a>", RunFile::Report.of(run).display(), text)
+/// A bar for each count. The counts of zero share a line.
+fn chart(title: &str, counts: &[(String, u64)]) -> Option<Markup> {
+    let most = counts.iter().map(|it| it.1).max()?;
+    let never = Vec::from_iter(counts.iter().filter(|it| it.1 == 0).map(|it| &*it.0));
+    Some(html! {
+        table {
+            caption { (title) }
+            @for (name, count) in counts.iter().filter(|it| it.1 > 0) {
+                tr {
+                    th scope="row" { (name) }
+                    td.number { (count) }
+                    td { i style={ "width: " ((100 * count).div_ceil(most)) "px" } {} }
+                }
+            }
+            @if !never.is_empty() {
+                tr { td colspan="3" { span.mark.unknown { "never" } " " (never.join(", ")) } }
+            }
+        }
+    })
 }
 
-fn list(heading: &str, items: impl Iterator<Item = Html>) -> Html {
-    let items = Html::from_iter(items.map(|it| html!("<li>{}\n", it)));
-    only_if(
-        !items.0.is_empty(),
-        html!("<h2>{}</h2>\n<ul>\n{}</ul>\n", heading, items),
-    )
+fn link(run: &Path, text: &str) -> Markup {
+    html! { a href=(RunFile::Report.of(run).display()) { (text) } }
+}
+
+fn list(heading: &str, items: &[impl AsRef<str>]) -> Markup {
+    html! {
+        @if !items.is_empty() {
+            h2 { (heading) }
+            ul { @for item in items { li { (prose(item.as_ref())) } } }
+        }
+    }
 }
 
 /// A table of the tests that have a result, and belong below this heading.
-fn tests(heading: &str, overview: &Overview<'_>, belongs: impl Fn(&Row<'_>, &TestResult) -> bool) -> Html {
-    let attempt = |it: &Attempt| {
-        let report = Html::from_iter(it.run.iter().map(|run| link(run, "report")));
-        html!("<p>{} {} <code>{}</code>", mark(it.verdict), report, it.command)
-    };
+fn tests(heading: &str, overview: &Overview<'_>, belongs: impl Fn(&Row<'_>, &TestResult) -> bool) -> Markup {
     let rows = Vec::from_iter(overview.tests.iter().filter_map(|row| {
         let done = row.result.filter(|done| belongs(row, done))?;
         // A canary passes when one of its runs is invalid, so "valid" would contradict the attempt beside it.
         let outcome = match row.is_canary && done.verdict == Verdict::Valid {
-            true => html!(r#"<span class="mark valid">✓ {}</span>"#, "caught"),
+            true => html! { span.mark.valid { "✓ caught" } },
             false => mark(done.verdict),
         };
-        let why = html!(
-            "{}{}",
-            done.reason,
-            Html::from_iter(done.attempts.iter().map(attempt))
-        );
-        Some(cells![
-            row.name,
-            outcome,
-            why,
-            done.rate().unwrap_or_default(),
-            done.seconds.round()
-        ])
+        let why = html! {
+            (prose(&done.reason))
+            @for it in &done.attempts {
+                p { (mark(it.verdict)) @if let Some(run) = &it.run { " " (link(run, "report")) } }
+                (copied(&it.command))
+            }
+        };
+        let (rate, seconds) = (done.rate().unwrap_or_default(), done.seconds.round());
+        Some(cells![row.name, outcome, why, rate, seconds.to_string()])
     }));
     let columns = [
         Name("what"),
         Short("verdict"),
-        Long("why, and each attempt"),
+        Long("why, and the command of each attempt"),
         Number("ok/s"),
         Number("seconds"),
     ];
-    only_if(
-        !rows.is_empty(),
-        html!("<h2>{}</h2>\n{}", heading, table(columns, rows.into_iter())),
-    )
+    html! { @if !rows.is_empty() { h2 { (heading) } (table(columns, rows.into_iter())) } }
 }
 
-fn earlier_nights(nights: &[Night]) -> Html {
+fn earlier_nights(nights: &[Night]) -> Markup {
     let rows = nights.iter().rev().map(|it| {
-        let reset = Html::from_iter(it.reset.iter().map(|it| html!("<p class=\"dim\">{}", it)));
-        cells![
-            it.started,
-            it.checkout(),
-            mark(it.verdict),
-            html!("{}{}", it.reason, reset)
-        ]
+        let result =
+            html! { (prose(&it.reason)) @if let Some(reset) = &it.reset { p.dim { (prose(reset)) } } };
+        cells![it.started, it.checkout(), mark(it.verdict), result]
     });
     let columns = [
         Name("started"),
@@ -141,8 +155,5 @@ fn earlier_nights(nights: &[Night]) -> Html {
         Short("verdict"),
         Long("result"),
     ];
-    only_if(
-        !nights.is_empty(),
-        html!("<h2>Earlier nights</h2>\n{}", table(columns, rows)),
-    )
+    html! { @if !nights.is_empty() { h2 { "Earlier nights" } (table(columns, rows)) } }
 }

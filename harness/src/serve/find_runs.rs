@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
+use maud::{Markup, html};
 use partita_checker::Verdict;
 use partita_history::format;
 use partita_stored_run::{FaultCount, Outcomes, Rate, RunFile};
@@ -17,7 +18,7 @@ use crate::os::files;
 use crate::os::safe_open::{entries, open_directory, open_file};
 use crate::results::matrix;
 use crate::statistics;
-use crate::text::html_builder::{Html, html, mark};
+use crate::text::html::mark;
 use crate::triage::Case;
 
 /// The members needed from `verdict.json`.
@@ -74,17 +75,13 @@ impl RunRow {
     }
 
     /// The verdict, for a page.
-    pub(super) fn mark(&self) -> Html {
-        self.verdict().map_or(html!("none"), mark)
+    pub(super) fn mark(&self) -> Markup {
+        self.verdict().map_or(html! { "none" }, mark)
     }
 
     /// A link to its report.
-    pub(super) fn link(&self) -> Html {
-        html!(
-            r#"<a href="/files/{}/report.html">{}</a>"#,
-            encode(&self.path),
-            self.path
-        )
+    pub(super) fn link(&self) -> Markup {
+        html! { a href={ "/files/" (encode(&self.path)) "/report.html" } { (self.path) } }
     }
 }
 

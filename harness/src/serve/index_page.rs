@@ -2,13 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use maud::{Markup, html};
+
 use super::find_runs::{RunIndex, RunRow};
 use super::trend;
 use super::url::encode;
 use crate::os::safe_open::open_directory;
 use crate::os::tar_archive;
-use crate::text::html_builder::Column::{Labeled, Long, Name, Number, Short};
-use crate::text::html_builder::{Html, cells, html, table};
+use crate::text::html::Column::{Labeled, Long, Name, Number, Short};
+use crate::text::html::{cells, prose, table};
 use crate::text::units;
 
 /// Rows on a page.
@@ -51,22 +53,27 @@ pub(super) fn page(runs: &RunIndex, form: &BTreeMap<String, String>) -> String {
     let fields: String = fields
         .map(|(name, value)| format!("{}={}&", encode(name), encode(value)))
         .collect();
-    let links = (1..=pages).map(|page| html!(r#" <a href="/?{0}page={1}">{1}</a>"#, fields, page));
-    let body = html!(
-        "<h1>Runs</h1>\n{}{}{}<p>{} of {} runs\n<form action=\"/compare\">{}<button>Compare the runs chosen in columns a and b</button></form>\n{}",
-        findings(runs),
-        trend::section(&runs.matrix_runs()),
-        filters(&all, form, sort),
-        rows.len(),
-        all.len(),
-        table(columns, shown.map(|row| line(runs, row))),
-        Html::from_iter((pages > 1).then(|| html!("<p>Pages:{}", Html::from_iter(links)))),
-    );
-    crate::text::html_builder::page("Runs", &body)
+    let main = html! {
+        main {
+            h1 { "Runs" }
+            (findings(runs))
+            (trend::section(&runs.matrix_runs()))
+            (filters(&all, form, sort))
+            p { (rows.len()) " of " (all.len()) " runs" }
+            form action="/compare" {
+                (table(columns, shown.map(|row| line(runs, row))))
+                button { "Compare the runs chosen in columns a and b" }
+            }
+            @if pages > 1 {
+                p { "Pages:" @for page in 1..=pages { " " a href={ "/?" (fields) "page=" (page) } { (page) } } }
+            }
+        }
+    };
+    crate::text::html::page("Runs", &main)
 }
 
 /// Each hunt and the latest matrix run, with their findings.
-fn findings(runs: &RunIndex) -> Html {
+fn findings(runs: &RunIndex) -> Markup {
     let matrix = runs.matrix_runs().pop().map(|(name, it)| {
         (
             name,
@@ -79,26 +86,26 @@ fn findings(runs: &RunIndex) -> Html {
             .chain(matrix.filter(|it| !it.1.is_empty())),
     );
     let rows = all.iter().map(|(name, cases)| {
-        let lines = cases.iter().map(|it| {
-            html!(
-                "<p>{} <span class=\"dim\">({} since {}{})</span>",
-                it.headline(),
-                units::counted(it.count, "time"),
-                it.first_seen,
-                it.known.as_ref().map_or("", |_| "; suppressed")
-            )
-        });
-        cells![
-            html!(r#"<a href="/files/{}/index.html">{}</a>"#, encode(name), name),
-            Html::from_iter(lines)
-        ]
+        let link = html! { a href={ "/files/" (encode(name)) "/index.html" } { (name) } };
+        let lines = html! {
+            @for it in cases {
+                p {
+                    (prose(&it.headline())) " "
+                    span.dim {
+                        "(" (units::counted(it.count, "time")) " since " (it.first_seen)
+                        @if it.known.is_some() { "; suppressed" } ")"
+                    }
+                }
+            }
+        };
+        [link, lines]
     });
-    Html::from_iter((!all.is_empty()).then(|| {
-        html!(
-            "<h2>Findings</h2>\n{}",
-            table([Name("hunt or matrix run"), Long("findings")], rows)
-        )
-    }))
+    html! {
+        @if !all.is_empty() {
+            h2 { "Findings" }
+            (table([Name("hunt or matrix run"), Long("findings")], rows))
+        }
+    }
 }
 
 /// The values of a row that a filter can choose from.
@@ -127,39 +134,30 @@ fn is_wanted(row: &RunRow, form: &BTreeMap<String, String>) -> bool {
     FILTERS.iter().all(passes) && form.get("q").is_none_or(has_words)
 }
 
-fn filters(rows: &[RunRow], form: &BTreeMap<String, String>, sort: &str) -> Html {
+fn filters(rows: &[RunRow], form: &BTreeMap<String, String>, sort: &str) -> Markup {
     let value = |name: &str| form.get(name).map_or("", String::as_str);
-    let option = |it: &str, chosen: &str| {
-        let selected = if it == chosen { " selected" } else { "" };
-        html!(r#"<option value="{0}"{1}>{0}</option>"#, it, selected)
-    };
-    let filter = |(name, field): (&str, Field)| {
-        let values: BTreeSet<String> = rows.iter().flat_map(field).filter(|it| !it.is_empty()).collect();
-        let options: Html = values.iter().map(|it| option(it, value(name))).collect();
-        html!(
-            r#"<label>{0} <select name="{0}"><option value="">any</option>{1}</select></label>"#,
-            name,
-            options
-        )
-    };
-    html!(
-        "<form action=\"/\"><label>Search <input name=\"q\" type=\"search\" value=\"{}\"></label>{}\
-         <label>sort by <select name=\"sort\">{}</select></label><button>Show</button></form>\n",
-        value("q"),
-        Html::from_iter(FILTERS.map(filter)),
-        Html::from_iter(SORTS.map(|it| option(it, sort))),
-    )
+    let option = |it: &str, chosen: &str| html! { option value=(it) selected[it == chosen] { (it) } };
+    html! {
+        form action="/" {
+            label { "Search " input name="q" type="search" value=(value("q")); }
+            @for (name, field) in FILTERS {
+                @let values = BTreeSet::from_iter(rows.iter().flat_map(field).filter(|it| !it.is_empty()));
+                label { (name) " " select name=(name) {
+                    option value="" { "any" }
+                    @for it in &values { (option(it, value(name))) }
+                } }
+            }
+            label { "sort by " select name="sort" { @for it in SORTS { (option(it, sort)) } } }
+            button { "Show" }
+        }
+    }
 }
 
-fn line(runs: &RunIndex, row: &RunRow) -> [Html; 9] {
+fn line(runs: &RunIndex, row: &RunRow) -> [Markup; 9] {
     let faults = row.faults.iter().map(|(name, it)| format!("{} {name}", it.took));
     let size = open_directory(&runs.root, &row.path).and_then(|run| tar_archive::size(&run).ok());
-    let radio = |side| {
-        html!(
-            r#"<input type="radio" name="{0}" value="{1}" aria-label="{0}: {1}">"#,
-            side,
-            row.path
-        )
+    let radio = |side: &str| {
+        html! { input type="radio" name=(side) value=(row.path) aria-label={ (side) ": " (row.path) }; }
     };
     let path = encode(&row.path);
     cells![
@@ -167,14 +165,11 @@ fn line(runs: &RunIndex, row: &RunRow) -> [Html; 9] {
         radio("b"),
         row.link(),
         row.mark(),
-        row.reason,
+        prose(&row.reason),
         faults.collect::<Vec<_>>().join(", "),
-        row.rate.ok.round(),
+        row.rate.ok.round().to_string(),
         size.map_or("?".into(), units::size),
-        html!(
-            r#"<a href="/files/{0}/">files</a> <a href="/archive/{0}.tar">download</a>"#,
-            path
-        ),
+        html! { a href={ "/files/" (path) "/" } { "files" } " " a href={ "/archive/" (path) ".tar" } { "download" } },
     ]
 }
 
@@ -185,7 +180,7 @@ mod tests {
     use super::super::find_runs::tests::verdict;
     use super::*;
     use crate::results::matrix::summary::tests::sample_matrix_run;
-    use crate::text::html_builder::tests::unstyled;
+    use crate::text::html::tests::unstyled;
 
     #[test]
     fn an_index_of_runs_and_matrix_runs_as_a_page() {

@@ -18,6 +18,7 @@ use hyper::server::conn::http1;
 use hyper::service::service_fn;
 use hyper::{Method, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use maud::html;
 use partita_stored_run::RunFile;
 use partita_stored_run::secrets::Secrets;
 use rustix::fs::FileType;
@@ -30,7 +31,6 @@ use super::url::{decode, encode, form};
 use super::{index_page, side_by_side};
 use crate::os::safe_open::{Entry, entries, open_beneath, open_directory};
 use crate::os::tar_archive;
-use crate::text::html_builder::{Html, html};
 
 /// How long a client may take to send a request.
 const IDLE: Duration = Duration::from_secs(60);
@@ -255,15 +255,17 @@ fn listing(directory: &File, path: &str) -> io::Result<String> {
         let name = name.into_string().ok()? + slash;
         // The path of the root is empty.
         let link = encode(format!("{path}/{name}").trim_start_matches('/'));
-        Some(html!("<li><a href=\"/files/{}\">{}</a>\n", link, name))
+        Some(html! { li { a href={ "/files/" (link) } { (name) } } })
     };
-    let items: Html = entries(directory)?.into_iter().filter_map(item).collect();
-    let body = html!(
-        "<h1>{}</h1>\n<p><a href=\"/\">All runs</a>\n<ul>\n{}</ul>\n",
-        path,
-        items
-    );
-    Ok(crate::text::html_builder::page(path, &body))
+    let items = entries(directory)?.into_iter().filter_map(item);
+    let main = html! {
+        main {
+            h1 { (path) }
+            p { a href="/" { "All runs" } }
+            ul { @for item in items { (item) } }
+        }
+    };
+    Ok(crate::text::html::page(path, &main))
 }
 
 fn refuse(status: StatusCode, why: &str) -> Response {

@@ -2,15 +2,17 @@
 
 use std::collections::BTreeSet;
 
+use maud::{Markup, html};
+
 use super::find_runs::RunRow;
-use crate::text::html_builder::{Html, html};
+use crate::text::html::prose;
 
 /// `/compare?a=...&b=...`.
 pub(super) fn page(a: &RunRow, b: &RunRow, latency: impl Fn(&RunRow) -> Option<(f64, f64)>) -> String {
     let runs = [a, b];
     let mut lines = vec![
         line("verdict", runs.map(RunRow::mark)),
-        text("why", runs.map(|run| &run.reason)),
+        line("why", runs.map(|run| prose(&run.reason))),
         text("anomalies", runs.map(|run| run.anomalies().join(", "))),
         text("target", runs.map(|run| &run.target)),
         text("workload", runs.map(|run| &run.workload)),
@@ -61,41 +63,48 @@ pub(super) fn page(a: &RunRow, b: &RunRow, latency: impl Fn(&RunRow) -> Option<(
     }
     lines.push(line(
         "reproduce",
-        runs.map(|run| html!("<code>{}</code>", run.command)),
+        runs.map(|run| html! { code { (run.command) } }),
     ));
-    let body = html!(
-        "<h1>Two runs side by side</h1>\n<p><a href=\"/\">All runs</a>\n<div class=\"wide\"><table class=\"pairs\">\
-         <thead><tr><td><th scope=\"col\">{}<th scope=\"col\">{}</thead>\n{}</table></div>\n",
-        a.link(),
-        b.link(),
-        Html::from_iter(lines)
-    );
-    crate::text::html_builder::page("two runs", &body)
+    let main = html! {
+        main {
+            h1 { "Two runs side by side" }
+            p { a href="/" { "All runs" } }
+            div.wide { table.pairs {
+                thead { tr { td {} @for run in runs { th scope="col" { (run.link()) } } } }
+                @for line in lines { (line) }
+            } }
+        }
+    };
+    crate::text::html::page("two runs", &main)
 }
 
 /// A row of the table, in bold if the runs differ in it.
-fn line(name: &str, [a, b]: [Html; 2]) -> Html {
-    match a == b {
-        true => html!("<tr><th scope=\"row\">{}<td>{}<td>{}\n", name, a, b),
-        false => html!("<tr><th scope=\"row\">{}<td><b>{}</b><td><b>{}</b>\n", name, a, b),
+fn line(name: &str, cells: [Markup; 2]) -> Markup {
+    let differ = cells[0].0 != cells[1].0;
+    html! {
+        tr {
+            th scope="row" { (name) }
+            @for cell in cells { td { @if differ { b { (cell) } } @else { (cell) } } }
+        }
     }
 }
 
-fn text(name: &str, values: [impl std::fmt::Display; 2]) -> Html {
-    line(name, values.map(|value| html!("{}", value)))
+fn text(name: &str, values: [impl std::fmt::Display; 2]) -> Markup {
+    line(name, values.map(|value| html! { (value) }))
 }
 
 #[cfg(test)]
 mod tests {
     use super::super::find_runs::tests::row;
     use super::*;
-    use crate::text::html_builder::tests::unstyled;
+    use crate::text::html::tests::unstyled;
 
     #[test]
     fn two_runs_as_a_page() {
         let rows = (row("20261121T020000Z-<raft>-7", "valid"), row("b", "invalid"));
-        let page = page(&rows.0, &rows.1, |row| (row.path == "b").then_some((2.0, 31.25)));
+        let latency = |row: &RunRow| (row.path == "b").then_some((2.0, 31.25));
+        let page = unstyled(&page(&rows.0, &rows.1, latency));
         assert!(!page.contains("<raft>") && !page.contains("<script>"), "{page}");
-        insta::assert_snapshot!(unstyled(&page));
+        insta::assert_snapshot!(page);
     }
 }

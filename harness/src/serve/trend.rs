@@ -2,35 +2,33 @@
 
 use std::collections::BTreeMap;
 
+use maud::{Markup, html};
+
 use super::url::encode;
 use crate::results::matrix::MatrixDir;
 use crate::results::matrix::summary::MatrixSummary;
-use crate::text::html_builder::Column::{Labeled, Long, Name, Short};
-use crate::text::html_builder::{Html, cells, html, mark, table};
+use crate::text::html::Column::{Labeled, Long, Name, Short};
+use crate::text::html::{cells, mark, prose, table};
 
 /// How many matrix runs are shown: the last ones.
 const MATRIX_RUNS: usize = 30;
 
 /// A table of the matrix runs, the newest first, and a line for each target's throughput. Nothing where there is no matrix run.
-pub(super) fn section(matrix_runs: &[(String, MatrixDir)]) -> Html {
+pub(super) fn section(matrix_runs: &[(String, MatrixDir)]) -> Markup {
     if matrix_runs.is_empty() {
-        return Html::default();
+        return Markup::default();
     }
     let shown = &matrix_runs[matrix_runs.len().saturating_sub(MATRIX_RUNS)..];
     let rows = shown.iter().rev().map(|(name, dir)| {
         let summary = MatrixSummary::of(dir);
-        let link = html!(
-            r#"<a href="/files/{}/index.html">{}</a>"#,
-            encode(name),
-            dir.matrix.started
-        );
+        let link = html! { a href={ "/files/" (encode(name)) "/index.html" } { (dir.matrix.started) } };
         let canaries = format!("{} of {}", summary.canaries.0, summary.canaries.1);
         cells![
             link,
             mark(summary.verdict),
             summary.counts().join(", "),
             canaries,
-            summary.reason
+            prose(&summary.reason)
         ]
     });
     let columns = [
@@ -40,26 +38,23 @@ pub(super) fn section(matrix_runs: &[(String, MatrixDir)]) -> Html {
         Labeled("canaries"),
         Long("why"),
     ];
-    let section = html!("<h2>Matrix runs</h2>\n{}", table(columns, rows));
     let throughput = throughput(shown);
-    if shown.len() == 1 || throughput.is_empty() {
-        return section;
+    html! {
+        h2 { "Matrix runs" }
+        (table(columns, rows))
+        @if shown.len() > 1 && !throughput.is_empty() {
+            h3 { "Median throughput of valid runs per matrix run (ok operations per second)" }
+            table.cards {
+                @for (target, points) in &throughput {
+                    tr {
+                        th scope="row" { (target) }
+                        td { (sparkline(target, points, shown.len())) }
+                        td.number { (points.last().map_or(0.0, |(_, rate)| rate.round()).to_string()) }
+                    }
+                }
+            }
+        }
     }
-    let lines = throughput.iter().map(|(target, points)| {
-        let last = points.last().map_or(0.0, |(_, rate)| rate.round());
-        let line = sparkline(target, points, shown.len());
-        html!(
-            "<tr><th scope=\"row\">{}<td>{}<td class=\"number\">{}\n",
-            target,
-            line,
-            last
-        )
-    });
-    html!(
-        "{}<h3>Median throughput of valid runs per matrix run (ok operations per second)</h3>\n<table class=\"cards\">\n{}</table>\n",
-        section,
-        Html::from_iter(lines)
-    )
 }
 
 /// For each target, the matrix runs by number, and the median of its runs in each.
@@ -78,7 +73,7 @@ fn throughput(matrix_runs: &[(String, MatrixDir)]) -> BTreeMap<&str, Vec<(usize,
 }
 
 /// A small picture of the points.
-fn sparkline(name: &str, points: &[(usize, f64)], matrix_runs: usize) -> Html {
+fn sparkline(name: &str, points: &[(usize, f64)], matrix_runs: usize) -> Markup {
     const WIDTH: f64 = 360.0;
     const HEIGHT: f64 = 40.0;
     let most = points.iter().map(|(_, rate)| *rate).fold(1.0, f64::max);
@@ -93,23 +88,19 @@ fn sparkline(name: &str, points: &[(usize, f64)], matrix_runs: usize) -> Html {
             )
         })
         .collect();
-    // A single matrix run has no line, so it needs a dot.
-    let dots: Html = places
-        .iter()
-        .filter_map(|dir| dir.split_once(','))
-        .map(|(x, y)| html!(r#"<circle cx="{}" cy="{}" r="3" fill="currentColor"/>"#, x, y))
-        .collect();
     let first = points.first().map_or(0.0, |(_, rate)| *rate);
     let last = points.last().map_or(0.0, |(_, rate)| *rate);
-    html!(
-        "<svg viewBox=\"-3 -3 {} {}\" width=\"360\" height=\"46\" role=\"img\" aria-label=\"{}\">\
-         <polyline points=\"{}\" fill=\"none\" stroke=\"currentColor\" stroke-width=\"2\"/>{}</svg>",
-        WIDTH + 6.0,
-        HEIGHT + 6.0,
-        format!("{name}: {first:.0} at first, {last:.0} in the end, {most:.0} at most"),
-        places.join(" "),
-        dots
-    )
+    let label = format!("{name}: {first:.0} at first, {last:.0} in the end, {most:.0} at most");
+    let view = format!("-3 -3 {} {}", WIDTH + 6.0, HEIGHT + 6.0);
+    html! {
+        svg viewBox=(view) width="360" height="46" role="img" aria-label=(label) {
+            polyline points=(places.join(" ")) fill="none" stroke="currentColor" stroke-width="2" {}
+            // A single matrix run has no line, so it needs a dot.
+            @for (x, y) in places.iter().filter_map(|it| it.split_once(',')) {
+                circle cx=(x) cy=(y) r="3" fill="currentColor" {}
+            }
+        }
+    }
 }
 
 #[cfg(test)]

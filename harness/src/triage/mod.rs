@@ -73,9 +73,9 @@ pub(crate) struct Case {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) repeated: Option<(u64, u64)>,
     pub(crate) tries: Tries,
-    /// In the run that found the example.
+    /// When and where it came in the run of its story.
     pub(crate) site: Site,
-    /// The later violations that it can have caused. Those of other runs than the example's have no site.
+    /// The later violations that it can have caused. Only those in the run of its story have a site.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) followed: Vec<Case>,
     /// The part of that run's load which came after the first of those that has no suppression of its own.
@@ -97,8 +97,9 @@ pub(crate) struct Case {
     /// Whether the simulator has found it in a host. Its plan is then a scenario, and its tries are seeds.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_simulated: bool,
+    /// The explanation of one run: the shrunk one, or else the one that found the example.
     pub(crate) story: String,
-    /// Those of the shrunk test case, if it is one.
+    /// The steps of the shrunk test case, if it is one.
     pub(crate) steps: Vec<String>,
     /// The run that found the example, from the directory of the hunt or the night.
     pub(crate) run: PathBuf,
@@ -192,12 +193,25 @@ impl Case {
     }
 
     pub(crate) fn add_followed(&mut self, others: &[Case]) {
-        for other in others.iter().filter(|it| it.recent > 0) {
+        self.merge_followed(others.iter().filter(|it| it.recent > 0));
+    }
+
+    fn merge_followed<'a>(&mut self, others: impl Iterator<Item = &'a Case>) {
+        for other in others {
             match self
                 .followed
                 .iter_mut()
                 .find(|it| it.signature == other.signature)
             {
+                // So far only the shrunk run had it, which tells nothing of its trigger and its suppression.
+                Some(it) if it.count == 0 => {
+                    *it = Case {
+                        site: it.site.clone(),
+                        story: it.story.clone(),
+                        anomalies: it.anomalies.clone(),
+                        ..other.clone()
+                    }
+                }
                 Some(it) => (it.count, it.recent) = (it.count + other.count, it.recent + other.recent),
                 None => self.followed.push(Case {
                     site: Site::default(),
@@ -205,6 +219,23 @@ impl Case {
                 }),
             }
         }
+    }
+
+    /// Makes it speak of the `shrunk` run. That run counts for nothing, and what followed in earlier ones keeps its counts.
+    pub(crate) fn tell_of(&mut self, shrunk: Case) {
+        (self.story, self.site) = (shrunk.story, shrunk.site);
+        let earlier = std::mem::replace(&mut self.followed, shrunk.followed);
+        self.merge_followed(earlier.iter().filter(|it| it.count > 0));
+    }
+
+    /// For a violation that has followed another: whether it came only in other runs than that of the story.
+    fn is_of_other_run(&self) -> bool {
+        self.site == Site::default()
+    }
+
+    /// What has followed it in the run of its story.
+    pub(crate) fn followed_in_run(&self) -> impl Iterator<Item = &Case> {
+        self.followed.iter().filter(|it| !it.is_of_other_run())
     }
 
     /// What has followed it this time, and passes only because of its suppression.
@@ -254,9 +285,9 @@ impl Case {
         self.shrank != Shrank::NotRepeated
     }
 
-    /// Whether no earlier result has had it.
+    /// Whether no earlier result has had it. A shard counts from zero, and knows an earlier finding only by its name.
     pub(crate) fn is_new(&self) -> bool {
-        self.recent == self.count
+        self.recent == self.count && self.reported_as.is_none()
     }
 
     /// Whether it fails this night.

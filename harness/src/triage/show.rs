@@ -1,4 +1,6 @@
-//! Cases as text, as a part of a page, and as JSON.
+//! Cases as text and as JSON. [`page`] shows them in a browser.
+
+mod page;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -6,7 +8,6 @@ use std::path::{Path, PathBuf};
 use partita_history::{clock, counted, printable};
 use partita_stored_run::evidence::recovery_failure::RecoveryCause;
 use partita_stored_run::{CheckKind, RunFile};
-use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 
 use super::known::Suppression;
@@ -16,7 +17,6 @@ use super::trigger::{Need, Trigger, has_fault};
 use super::{Case, Shrank};
 use crate::os::own_executable::{command, from_here, quoted};
 use crate::text::console::shortened;
-use crate::text::html_builder::{Html, html};
 
 /// In the directory of a hunt, the folder with the plans of earlier findings.
 pub(crate) const PLANS: &str = "plans";
@@ -32,22 +32,59 @@ const HIDES: &str = "A suppression also hides every other bug that fits the fiel
 #[derive(Clone)]
 pub(crate) struct Listing<'a> {
     pub(crate) cases: Vec<Case>,
-    /// That of the hunt or the night.
+    /// The directory of the hunt or the matrix run.
     pub(crate) directory: &'a Path,
     /// Where the target's suppressions belong.
     pub(crate) suppressions: PathBuf,
 }
 
-/// `clear(), load(), restart`.
-pub(crate) fn listed(trigger: &Trigger) -> String {
-    let name = |need: &Need| match need {
-        Need::Failpoint(place) if place == "*" => "at a call to the disk".into(),
-        need => need.to_string(),
+/// `the faults delay and reject, and calls of cas()`. The name of a need alone does not tell a newcomer what it is.
+fn described(trigger: &Trigger) -> String {
+    let phrase = |one: &str, many: &str, is_meant: fn(&Need) -> bool| {
+        let name = |need: &Need| match need {
+            Need::Failpoint(place) if place == "*" => "at a call to the disk".into(),
+            need => need.to_string(),
+        };
+        match &Vec::from_iter(trigger.iter().filter(|it| is_meant(it)).map(name))[..] {
+            [] => None,
+            [only] => Some(format!("{one}{only}")),
+            [others @ .., last] => Some(format!("{many}{} and {last}", others.join(", "))),
+        }
     };
-    match trigger.is_empty() {
-        true => "no fault".into(),
-        false => Vec::from_iter(trigger.iter().map(name)).join(", "),
+    let faults = phrase("the fault ", "the faults ", |it| matches!(it, Need::Fault(_)));
+    let places = phrase("", "", Need::is_failpoint);
+    let phrases = [
+        faults
+            .into_iter()
+            .chain(places)
+            .reduce(|all, next| format!("{all} {next}")),
+        phrase("calls of ", "calls of ", |it| matches!(it, Need::Call(_))),
+        phrase("the template ", "the templates ", |it| {
+            matches!(it, Need::Form(_))
+        }),
+        phrase("the setting ", "the settings ", |it| {
+            matches!(it, Need::Variable(_))
+        }),
+        phrase("", "", |it| *it == Need::LargeValues),
+    ];
+    match &Vec::from_iter(phrases.into_iter().flatten())[..] {
+        [others @ .., last] if !others.is_empty() => format!("{}, and {last}", others.join(", ")),
+        only => only.concat(),
     }
+}
+
+/// `1 new finding, 2 ongoing`, of the cases that fail this time. None if none does.
+pub(crate) fn news<'a>(cases: impl IntoIterator<Item = &'a Case>) -> Option<String> {
+    let failing = Vec::from_iter(cases.into_iter().filter(|it| it.fails()).map(Case::history));
+    let count = |history| failing.iter().filter(|&&it| it == history).count() as u64;
+    let mut text = match count("new") {
+        0 => "no new finding".into(),
+        new => counted(new, "new finding"),
+    };
+    for history in ["back again", "ongoing"] {
+        text.extend((count(history) > 0).then(|| format!(", {} {history}", count(history))));
+    }
+    (!failing.is_empty()).then_some(text)
 }
 
 impl Case {
@@ -77,14 +114,14 @@ impl Case {
         }
     }
 
-    /// What it is, what clients then saw, and what it needs, in one line.
+    /// What it is, what clients then saw in the run of its story, and what it needs, in one line.
     pub(crate) fn headline(&self) -> String {
-        let harm = self.followed.iter().find(|it| it.signature.check == HISTORY);
+        let harm = self.followed_in_run().find(|it| it.signature.check == HISTORY);
         let harm = harm.and_then(|it| Some(format!(", then {}", it.anomalies.first()?)));
         self.headline_with(&harm.unwrap_or_default())
     }
 
-    /// The same without the harm, which varies. CI follows a test by its name.
+    /// The headline without the harm, which varies. CI follows a test by its name.
     pub(crate) fn test_name(&self) -> String {
         self.headline_with("")
     }
@@ -98,15 +135,15 @@ impl Case {
             .collect::<Trigger>();
         // The trigger has only the faults that came before the violation.
         let had = match has_fault(&self.trigger) || !self.steps.is_empty() {
-            true => format!("seen with {}", listed(&self.trigger)),
+            true => format!("its run had {}", described(&self.trigger)),
             false if values.is_empty() => "needs no fault".into(),
-            false => format!("needs no fault, seen with {}", listed(&values)),
+            false => format!("needs no fault; its run had {}", described(&values)),
         };
         let trigger = match self.shrank {
             Shrank::Fully if self.trigger.is_empty() => "comes without any fault".into(),
-            Shrank::Fully => format!("triggered by {}", listed(&self.trigger)),
+            Shrank::Fully => format!("triggered by {}", described(&self.trigger)),
             Shrank::Partly => had,
-            Shrank::NotRepeated => format!("{had}, and did not repeat"),
+            Shrank::NotRepeated => format!("{had}; it did not repeat"),
         };
         let workload = crate::registry::name_lookup::spelling("workloads", &self.workload);
         let place = match self.is_simulated {
@@ -116,22 +153,39 @@ impl Case {
         printable(&format!("{}{harm}, in {place}: {trigger}", self.name())).into_owned()
     }
 
-    /// A line with its time and its nodes, and one for each violation that has followed it.
-    pub(crate) fn in_order(&self) -> Vec<String> {
+    /// For the run of its story: a line with its time and its nodes, and one for each violation that has followed it.
+    fn in_order(&self) -> Vec<String> {
         let line = |it: &Case| {
             let time = it.site.time.map(|it| format!("{}: ", clock(it, 3)));
-            let place = match it.site.nodes.is_empty() {
-                true if time.is_none() => " (in another run)".into(),
-                true => String::new(),
-                false => format!(" ({})", it.site.nodes.join(", ")),
-            };
-            printable(&format!("{}{}{place}", time.unwrap_or_default(), it.name())).into_owned()
+            let place = (!it.site.nodes.is_empty()).then(|| format!(" ({})", it.site.nodes.join(", ")));
+            let line = format!(
+                "{}{}{}",
+                time.unwrap_or_default(),
+                it.name(),
+                place.unwrap_or_default()
+            );
+            printable(&line).into_owned()
         };
+        let later = Vec::from_iter(self.followed_in_run().map(|it| format!("then {}", line(it))));
         // The story of an anomaly says that itself.
         let is_told = self.signature.check == HISTORY || self.site.time.is_none();
-        let own = (!is_told || !self.followed.is_empty()).then(|| line(self));
-        let later = self.followed.iter().map(|it| format!("then {}", line(it)));
+        let own = (!is_told || !later.is_empty()).then(|| line(self));
         own.into_iter().chain(later).collect()
+    }
+
+    /// The names of the violations that have followed it only in other runs.
+    fn elsewhere(&self) -> BTreeSet<String> {
+        let others = self.followed.iter().filter(|it| it.is_of_other_run());
+        others.map(|it| printable(&it.name()).into_owned()).collect()
+    }
+
+    /// The lines of [`in_order`](Self::in_order), and one for all other runs.
+    pub(crate) fn consequences(&self) -> Vec<String> {
+        let (mut lines, others) = (self.in_order(), Vec::from_iter(self.elsewhere()));
+        lines.extend(
+            (!others.is_empty()).then(|| format!("in other runs, it was followed by: {}", others.join("; "))),
+        );
+        lines
     }
 
     fn title(&self, number: u32) -> String {
@@ -237,19 +291,6 @@ impl Case {
         }
     }
 
-    /// The part of an address that opens a report on it. A run may have other findings, too.
-    fn fragment(&self) -> String {
-        let encoded = |text: &str| {
-            utf8_percent_encode(text, NON_ALPHANUMERIC)
-                .to_string()
-                .replace("%20", "+")
-        };
-        match self.signature.check.as_str() {
-            check if !["", HISTORY].contains(&check) && !self.is_sql() => format!("check={}", encoded(check)),
-            _ => Vec::from_iter(self.anomalies.iter().map(|it| format!("anomaly={}", encoded(it)))).join("&"),
-        }
-    }
-
     fn few_steps(&self) -> impl Iterator<Item = String> {
         let is_short = self.is_sql() || self.steps.len() <= STEPS_MAX && self.repeats();
         // The first step of a simulated run gives its size.
@@ -298,7 +339,7 @@ impl Listing<'_> {
         ]))
     }
 
-    /// That of its shrunk run if that was kept, from the directory.
+    /// The report of its shrunk run if that was kept, or else of the run that found it. The path begins in the directory.
     fn link(&self, case: &Case) -> PathBuf {
         let small = case
             .run
@@ -373,7 +414,7 @@ impl Listing<'_> {
             .chain(story.lines().map(str::to_owned));
         let report = self.report(case).map(|it| format!("report: {}", quoted(&it)));
         let lines = story
-            .chain(case.in_order())
+            .chain(case.consequences())
             .chain(report)
             .filter(|_| case.known.is_none())
             .chain(self.command(case).map(|it| format!("reproduce: {it}")))
@@ -409,83 +450,6 @@ impl Listing<'_> {
                 quoted(&from_here(&self.suppressions).display().to_string())
             ),
         }
-    }
-
-    /// `1 new, 2 ongoing`.
-    fn news(&self) -> String {
-        let count = |history| {
-            (
-                self.cases.iter().filter(|it| it.news() == history).count(),
-                history,
-            )
-        };
-        let counts = ["new", "back again", "ongoing", "not seen", "probably fixed"]
-            .map(count)
-            .into_iter()
-            .filter(|it| it.0 > 0 || it.1 == "new");
-        Vec::from_iter(counts.map(|(count, history)| format!("{count} {history}"))).join(", ")
-    }
-
-    /// A page may have the findings of several targets.
-    fn anchor(&self, number: u32) -> String {
-        let target = self
-            .suppressions
-            .file_stem()
-            .unwrap_or_default()
-            .to_string_lossy();
-        format!(
-            "{}-{number}",
-            target.replace(|it: char| !it.is_ascii_alphanumeric(), "-")
-        )
-    }
-
-    /// A link to each finding in [`html`](Self::html).
-    pub(crate) fn links(&self) -> Html {
-        let link = |(number, case): (u32, &Case)| {
-            html!(
-                "<a href=\"#{}\">{}: {}</a>\n",
-                self.anchor(number),
-                case.status(),
-                case.name()
-            )
-        };
-        self.groups().map(link).collect()
-    }
-
-    /// For a page in the directory.
-    pub(crate) fn html(&self) -> Html {
-        let group = |(number, case): (u32, &Case)| {
-            let steps = Vec::from_iter(case.few_steps()).join("\n");
-            let (story, quoted) = case.story.split_once('\n').unwrap_or((&case.story, ""));
-            let in_order = Html::from_iter(case.in_order().iter().map(|it| html!("<li>{}\n", it)));
-            let parts = [
-                (!steps.is_empty()).then(|| html!("<pre class=\"wide\">{}</pre>\n", steps)),
-                Some(html!("<p>{}\n", story)),
-                (!quoted.is_empty()).then(|| html!("<pre class=\"wide\">{}</pre>\n", quoted)),
-                (!in_order.0.is_empty()).then(|| html!("<p>In the run that found it:<ul>\n{}</ul>\n", in_order)),
-                case.has_run().then(|| html!("<p><a href=\"{}#{}\">Report</a>\n", self.link(case).display(), case.fragment())),
-                self.command(case).map(|it| html!("<p><code>{}</code>\n", it)),
-                (case.has_run() && case.recent > 0).then(|| html!("<p class=\"dim\">Again: {}.\n", case.rate())),
-                case.known.is_none().then(|| html!(
-                    "<details><summary>Suppress it</summary><p>{} Add this to <code>{}</code>:<pre class=\"wide\">{}</pre></details>\n",
-                    HIDES, from_here(&self.suppressions).display(), Suppression::of(case).table()
-                )),
-            ];
-            html!(
-                "<article id=\"{}\"><h3><span class=\"mark {}\">{}</span> {}</h3><p class=\"dim\">{}\n{}</article>\n",
-                self.anchor(number),
-                if case.fails() { "invalid" } else { "dim" },
-                case.status(),
-                case.headline(),
-                case.seen(),
-                Html::from_iter(parts.into_iter().flatten())
-            )
-        };
-        html!(
-            "<p>In this result: {}.</p>\n{}",
-            self.news(),
-            Html::from_iter(self.groups().map(group))
-        )
     }
 
     pub(crate) fn json(&self) -> Vec<serde_json::Value> {

@@ -38,7 +38,7 @@ pub(crate) struct Signature {
     pub(crate) family: String,
     /// Only for [`HISTORY`]: a node crashes in the same way under any workload.
     pub(crate) object: String,
-    /// That of a crash, without what varies, that of an assertion, or the cause of a failed recovery.
+    /// The message of a crash without what varies, the message of an assertion, or the cause of a failed recovery.
     pub(crate) message: String,
     /// The words with which a cluster refuses that has not recovered, without what varies.
     #[serde(skip_serializing_if = "String::is_empty")]

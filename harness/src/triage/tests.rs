@@ -1,7 +1,9 @@
 use std::path::Path;
 
+use partita_stored_run::Site;
+
 use super::known::{self, Suppression};
-use super::show::Listing;
+use super::show::{Listing, news};
 use super::signature::Signature;
 use super::trigger::Trigger;
 use super::{Case, Shrank, end_night};
@@ -11,6 +13,14 @@ pub(crate) fn trigger(listed: &str) -> Trigger {
         .split_terminator(", ")
         .map(|it| it.to_owned().into())
         .collect()
+}
+
+/// The inverse of [`trigger`].
+pub(crate) fn listed(trigger: &Trigger) -> String {
+    match trigger.is_empty() {
+        true => "no fault".into(),
+        false => Vec::from_iter(trigger.iter().map(ToString::to_string)).join(", "),
+    }
 }
 
 pub(crate) fn case(anomaly: &str, needed: &str) -> Case {
@@ -307,5 +317,93 @@ fn a_finding_that_was_not_shrunk_keeps_the_values_that_all_its_runs_had() {
         }
         .add_to(&mut cases);
     }
-    assert!(cases.len() == 1 && cases[0].headline().ends_with("needs no fault, seen with batch=0"));
+    assert!(
+        cases.len() == 1
+            && cases[0]
+                .headline()
+                .ends_with("needs no fault; its run had the setting batch=0")
+    );
+}
+
+#[test]
+fn a_headline_says_what_kind_of_thing_each_need_is() {
+    for (needed, told) in [
+        (
+            "cas(), delay, reject",
+            "the faults delay and reject, and calls of cas()",
+        ),
+        ("power-cut, at #.log", "the fault power-cut at #.log"),
+        ("kill, at *", "the fault kill at a call to the disk"),
+        (
+            "form.delete, a=1, b=2, large values",
+            "the template form.delete, the settings a=1 and b=2, and large values",
+        ),
+    ] {
+        let headline = case("lost write", needed).headline();
+        assert!(
+            headline.ends_with(&format!(": triggered by {told}")),
+            "{headline}"
+        );
+    }
+}
+
+#[test]
+fn the_news_tell_new_findings_from_ongoing_ones() {
+    let mut cases = vec![case("lost write", "kill")];
+    assert_eq!(news(&cases).unwrap(), "1 new finding");
+    end_night(&mut cases);
+    assert_eq!(news(&cases), None);
+    // As in a shard, which counts from zero.
+    cases[0].count = 0;
+    case("lost write", "kill").add_to(&mut cases);
+    assert_eq!(news(&cases).unwrap(), "no new finding, 1 ongoing");
+    let [new, mut known, mut back] = [(); 3].map(|()| case("stale read", ""));
+    (known.known, back.count, back.absent_for) = (Some(String::new()), 2, 1);
+    cases.extend([new, known, back]);
+    assert_eq!(news(&cases).unwrap(), "1 new finding, 1 back again, 1 ongoing");
+}
+
+/// A wrong vote at this second, and a stale read one second later if it `does_harm`.
+fn wrong_vote(second: u64, does_harm: bool) -> Case {
+    let at = |second: u64| Site::new(Some(second * 1_000_000_000), ["n1"]);
+    let harm = Case {
+        site: at(second + 1),
+        ..case("stale read", "kill")
+    };
+    let mut vote = case("vote-up-to-date", "kill");
+    (vote.signature.check, vote.site) = ("consensus".into(), at(second));
+    vote.story = format!("The vote at second {second}.");
+    vote.followed.extend(does_harm.then_some(harm));
+    vote
+}
+
+#[test]
+fn a_finding_speaks_of_one_run_and_lists_what_others_showed_apart() {
+    let mut repeated = vec![wrong_vote(1, false)];
+    wrong_vote(5, true).add_to(&mut repeated);
+    let mut shrunk = wrong_vote(5, true);
+    shrunk.tell_of(wrong_vote(1, false));
+    for it in [repeated.remove(0), shrunk] {
+        assert!(!it.headline().contains("stale read"), "{}", it.headline());
+        assert_eq!((&*it.story, it.followed[0].recent), ("The vote at second 1.", 1));
+        assert_eq!(
+            it.consequences(),
+            [
+                "1.000 s: vote-up-to-date (n1)",
+                "in other runs, it was followed by: stale read"
+            ]
+        );
+    }
+}
+
+#[test]
+fn harm_in_the_shrunk_run_is_told_but_not_counted() {
+    let (mut found, mut shrunk) = (wrong_vote(5, false), wrong_vote(1, true));
+    (shrunk.followed[0].count, shrunk.followed[0].recent) = (0, 0);
+    found.tell_of(shrunk);
+    assert!(found.headline().starts_with("vote-up-to-date, then stale read"));
+    assert_eq!(found.followed[0].recent, 0);
+    found.add_followed(&wrong_vote(7, true).followed);
+    assert_eq!(found.followed[0].recent, 1);
+    assert_eq!(found.consequences()[1..], ["then 2.000 s: stale read (n1)"]);
 }

@@ -12,12 +12,12 @@ const PER_NIGHT_MAX: u64 = 20;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Tries {
-    /// Up to the last night in which the bug came, when it was certainly there.
+    /// The tries up to the last night in which the bug came, when it was certainly there.
     pub(crate) hits: u64,
     pub(crate) runs: u64,
-    /// Those of later nights.
+    /// The tries of later nights, which have all missed it.
     pub(crate) misses: u64,
-    /// Those of this night, which belong to one or the other when it is over.
+    /// The tries of this night, which belong to one or the other when it is over.
     pub(crate) recent_hits: u64,
     pub(crate) recent_runs: u64,
 }

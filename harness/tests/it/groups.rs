@@ -93,7 +93,7 @@ fn a_mark_lets_its_bug_pass_and_not_another_with_the_same_anomaly() {
     assert_eq!(told, [object!([["compact()"]]), object!([["batch()"]])]);
     let page = fs::read_to_string(home.join("hunt/index.html")).unwrap();
     assert!(
-        page.contains("triggered by compact()") && page.contains("triggered by batch()"),
+        page.contains("triggered by calls of compact()") && page.contains("triggered by calls of batch()"),
         "{page}"
     );
     crate::pages::browse(&home.join("hunt/index.html"));
@@ -164,7 +164,7 @@ fn a_night_lists_its_groups_and_passes_once_they_are_known() {
             told["groups"]["map"][0]["history"],
             if status == "new" { "new" } else { "ongoing" }
         );
-        assert!(page.contains("triggered by batch()"), "{page}");
+        assert!(page.contains("triggered by calls of batch()"), "{page}");
         mark_all(home, &told["groups"]["map"]);
     }
     crate::pages::browse(&home.join("new/index.html"));

@@ -9,6 +9,7 @@ use partita_checker::Verdict;
 use serde_json::json;
 
 use super::super::{Failure, last_run, overview, print, print_json, print_painted, say};
+use super::overview::VARIED;
 use super::{Arguments, publish};
 use crate::os::files;
 use crate::os::own_executable::command;
@@ -109,7 +110,8 @@ pub(super) fn main(
         started: &night.started,
         seconds: tests.iter().map(|it| it.seconds).sum(),
         subject: night.line(),
-        work: format!("Variations of: {}", command(&corpus.command)),
+        work: format!("This time: {}.", counted(work.shards, "shard")),
+        commands: vec![(VARIED, command(&corpus.command))],
         warnings: warnings
             .iter()
             .cloned()

@@ -8,7 +8,7 @@ use std::time::Duration;
 use partita_history::printable;
 use serde_json::json;
 
-pub(super) use self::result::{details, screen, text, unchecked};
+pub(super) use self::result::{details, obstacles, screen, text, unchecked};
 use super::super::shrink;
 use super::super::terminal::is_verbose;
 use super::units::counted;

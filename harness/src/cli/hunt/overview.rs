@@ -3,12 +3,15 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use super::output::{details, unchecked};
-use crate::os::own_executable::command;
+use super::output::{details, obstacles, unchecked};
+use crate::os::own_executable::{command, from_here};
 use crate::results::Overview;
 use crate::search::hunt::summary::HuntSummary;
 use crate::text::units::counted;
 use crate::triage::known;
+
+/// The label of the command with the options that all runs share. It repeats none of them.
+pub(super) const VARIED: &str = "The hunt varies the faults and the load of this command";
 
 pub(super) fn of<'a>(summary: &'a HuntSummary<'_>) -> Overview<'a> {
     let (corpus, night) = (summary.corpus, &summary.session.night);
@@ -43,12 +46,24 @@ pub(super) fn of<'a>(summary: &'a HuntSummary<'_>) -> Overview<'a> {
         started: &night.started,
         seconds: summary.work().seconds,
         subject: night.line() + &version,
-        work: format!("Variations of: {}", command(&corpus.command)),
+        work: format!(
+            "This time: {}, with {}.",
+            counted(summary.work().runs, "run"),
+            counted(summary.work().operations, "successful operation")
+        ),
+        commands: vec![
+            (
+                "Continue the hunt",
+                summary.resume_in(from_here(summary.directory)),
+            ),
+            (VARIED, command(&corpus.command)),
+        ],
         warnings: night
             .reset
             .clone()
             .into_iter()
             .chain(known::blind_spots(summary.suppressions))
+            .chain(obstacles(summary).filter(|_| !summary.session.is_only_simulated))
             .collect(),
         findings: vec![(summary.plan.target.name(), summary.groups.clone())],
         nights: &corpus.nights,
@@ -70,6 +85,7 @@ pub(super) fn of<'a>(summary: &'a HuntSummary<'_>) -> Overview<'a> {
     };
     match &summary.session.simulated {
         Some(simulated) if summary.session.is_only_simulated => Overview {
+            work: format!("This time: {}.", counted(simulated.seeds, "simulated seed")),
             charts: Vec::new(),
             gaps: simulated.not_tested.clone(),
             ..overview

@@ -189,7 +189,7 @@ pub(crate) fn shrink_to(
             as_test_case: as_test_case::is_possible(plan).then_some(trials.totals.test_cases),
             plan: it.plan,
             needed,
-            story: it.sighting.story,
+            story: it.sighting.told.story,
             hits: it.again.hits,
             runs: it.again.runs,
         }),

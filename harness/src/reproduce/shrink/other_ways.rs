@@ -327,7 +327,7 @@ mod tests {
     use super::*;
     use crate::plan::RunRequest;
     use crate::plan::tests::Definition;
-    use crate::triage::show::listed;
+    use crate::triage::tests::listed;
 
     #[test]
     fn another_way_to_delete_goes_with_each_way_to_fill() {

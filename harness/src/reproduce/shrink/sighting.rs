@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 use anyhow::Context;
 use partita_checker::Anomaly;
 use partita_history::{FaultPhase, ReadError};
-use partita_stored_run::{RunFile, Summary};
+use partita_stored_run::{RunFile, Site, Summary};
 
 use crate::judge::violations::{self, Violation};
 use crate::os::files;
 use crate::plan::Plan;
 use crate::run::observe::hits;
+use crate::triage::Case;
 use crate::triage::signature::Signature;
 
 /// A violation in a run. All times are milliseconds since the load began.
@@ -32,8 +33,8 @@ pub(super) struct Sighting {
     pub(super) data: BTreeSet<String>,
     /// Whether its run has waited too briefly to tell work that is stuck from work that is late.
     pub(super) has_short_waits: bool,
-    /// The violation in words.
-    pub(super) story: String,
+    /// Its story, its site, and what has followed it.
+    pub(super) told: Case,
     /// The names of the violations with its signature, its own first.
     pub(super) names: Vec<String>,
 }
@@ -87,6 +88,23 @@ impl Violations {
         self.1.iter().any(|it| it.is_finding() && it.has(signature))
     }
 
+    /// What a finding tells of a violation. Its site is never empty, since that would stand for another run.
+    pub(super) fn told(&self, violation: &Violation) -> Case {
+        let by_the_end = Site {
+            until: Some(self.0.duration_ms * 1_000_000),
+            ..Site::default()
+        };
+        Case {
+            signature: violation.signature.clone(),
+            anomalies: vec![violation.name.clone()],
+            story: violation.story.clone(),
+            site: Some(violation.site.clone())
+                .filter(|it| *it != Site::default())
+                .unwrap_or(by_the_end),
+            ..Case::default()
+        }
+    }
+
     /// The times and the names of the earliest violation with this signature that is explained, if there is one.
     fn earliest(&self, signature: &Signature, load_ms: u64) -> Option<(Sighting, Option<&Anomaly>)> {
         let is_there = self.1.iter().any(|it| it.signature == *signature);
@@ -102,10 +120,18 @@ impl Violations {
         });
         let mut names = Vec::from_iter(BTreeSet::from_iter(alike().map(|it| it.name.clone())));
         names.sort_by_key(|it| *it != first.name);
+        let own = self
+            .findings()
+            .into_iter()
+            .find(|it| it.0.signature == first.signature);
+        let followed = own.map_or(Vec::new(), |it| it.1);
         let sighting = Sighting {
             certain_ms,
             names,
-            story: first.story.clone(),
+            told: Case {
+                followed: followed.into_iter().map(|it| self.told(it)).collect(),
+                ..self.told(first)
+            },
             contradicted_ms: others
                 .map(|it| milliseconds(it.invoked_ns))
                 .filter(|&at_ms| at_ms < load_ms && at_ms <= certain_ms)

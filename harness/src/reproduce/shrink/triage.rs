@@ -37,9 +37,9 @@ pub(crate) fn at_sight(plan: &Plan, run: &Path, suppressions: &[Suppression]) ->
             signature: it.signature.clone(),
             former_message: it.former_message.clone(),
             former_family: it.former_family.clone(),
-            site: it.site.clone(),
+            site: violations.told(it).site,
             anomalies: sighting.names,
-            story: sighting.story,
+            story: sighting.told.story,
             object: plan.workload.object().into(),
             count: 1,
             recent: 1,
@@ -112,7 +112,10 @@ impl Shrinking {
         // It is chance if only a plan with later faults has shown it again.
         match small.steps.is_none() && has_fault(&trigger) && !has_fault(&case.trigger) {
             true => case.shrank = Shrank::Partly,
-            false => (case.trigger, case.story) = (trigger, self.sighting.story.clone()),
+            false => {
+                case.trigger = trigger;
+                case.tell_of(self.sighting.told.clone());
+            }
         }
         let first_names = std::mem::replace(&mut case.anomalies, self.sighting.names.clone());
         case.add_names(&first_names);

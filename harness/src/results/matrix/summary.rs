@@ -278,7 +278,7 @@ pub(crate) mod tests {
     use super::*;
     use crate::results::matrix::tests::matrix;
     use crate::results::test::tests::{attempt, test};
-    use crate::text::html_builder::tests::unstyled;
+    use crate::text::html::tests::unstyled;
 
     /// A matrix run with a canary and three tests: one passed, one (with `<b>` in its name) failed, and one did not start.
     pub(crate) fn sample_matrix_run(home: &std::path::Path) -> MatrixDir {

@@ -3,12 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 
+use maud::{Markup, html};
 use partita_checker::Verdict;
 use serde::Serialize;
 
 use super::guided_speedup::Speedup;
 use super::trial_result::Row;
-use crate::text::html_builder::{Html, html, page};
+use crate::text::html::page;
 
 /// All that was measured.
 #[derive(Clone, Debug, Default, Serialize)]
@@ -154,31 +155,37 @@ fn median_text(row: &Row) -> String {
 
 /// The heat maps: one row per defect, one column per kind of faults.
 pub(crate) fn html(calibration: &Calibration) -> String {
-    let maps = parts(calibration).map(|(title, seconds, rows)| {
-        let faults = distinct(rows.iter().map(|row| &row.faults));
-        let line = |subject: (&str, &str)| {
-            let cells = faults.iter().map(|&fault| {
-                let row = rows.iter().find(|row| (row.protocol, row.subject()) == subject && row.faults == *fault);
-                row.map_or(html!(r#"<td class="cell">"#), |row| cell(row, seconds))
-            });
-            let (protocol, defect) = subject;
-            html!("<tr><th scope=\"row\">{}<th scope=\"row\">{}{}\n", protocol, defect, Html::from_iter(cells))
-        };
-        let subjects = distinct(rows.iter().map(|row| (row.protocol, row.subject())));
-        html!(
-            "<h2>{}</h2>\n<table><thead><tr><th scope=\"col\">protocol<th scope=\"col\">deliberate bug{}</thead>\n{}</table>\n",
-            title,
-            Html::from_iter(faults.iter().map(|fault| html!(r#"<th scope="col">{}"#, fault))),
-            Html::from_iter(subjects.into_iter().map(line))
-        )
-    });
-    let body = html!(
-        "<h1>How well deliberate bugs are found</h1>\n<p>Each cell counts the trials that found what the bug should \
-         cause. Darker means more often.</p>\n{}{}",
-        Html::from_iter(maps),
-        Html::from_iter(calibration.speedup.map(|speedup| html!("<p>{}</p>\n", speedup)))
-    );
-    page("how well deliberate bugs are found", &body)
+    let main = html! {
+        main {
+            h1 { "How well deliberate bugs are found" }
+            p { "Each cell counts the trials that found what the bug should cause. Darker means more often." }
+            @for (title, seconds, rows) in parts(calibration) { h2 { (title) } (heat_map(rows, seconds)) }
+            @if let Some(speedup) = calibration.speedup { p { (speedup) } }
+        }
+    };
+    page("how well deliberate bugs are found", &main)
+}
+
+fn heat_map(rows: &[Row], seconds: &str) -> Markup {
+    let faults = distinct(rows.iter().map(|row| &*row.faults));
+    let find = |key| {
+        rows.iter()
+            .find(|it| (it.protocol, it.subject(), &*it.faults) == key)
+    };
+    html! {
+        table {
+            thead { tr { @for name in ["protocol", "deliberate bug"].iter().chain(&faults) { th scope="col" { (name) } } } }
+            @for (protocol, defect) in distinct(rows.iter().map(|row| (row.protocol, row.subject()))) {
+                tr {
+                    th scope="row" { (protocol) }
+                    th scope="row" { (defect) }
+                    @for &fault in &faults {
+                        @if let Some(row) = find((protocol, defect, fault)) { (cell(row, seconds)) } @else { td.cell {} }
+                    }
+                }
+            }
+        }
+    }
 }
 
 /// Each item once, in order of first appearance.
@@ -188,7 +195,7 @@ fn distinct<T: Copy + Ord>(items: impl Iterator<Item = T>) -> Vec<T> {
 }
 
 /// One cell. It has a single hue, so that colour-blind readers can order the cells too. A false alarm is framed.
-fn cell(row: &Row, seconds: &str) -> Html {
+fn cell(row: &Row, seconds: &str) -> Markup {
     let strength = 0.75 * row.hits() as f64 / row.trials.max(1) as f64;
     let mut style = format!("background: rgb(0 114 178 / {strength:.2})");
     if row.defect.is_none() && row.found > 0 {
@@ -198,13 +205,7 @@ fn cell(row: &Row, seconds: &str) -> Html {
         Some(median) => format!("median {} {seconds}", seconds_text(Some(median))),
         None => "nothing was found".to_owned(),
     };
-    html!(
-        r#"<td class="cell" style="{}" title="{}">{} of {}"#,
-        style,
-        title,
-        row.hits(),
-        row.trials
-    )
+    html! { td.cell style=(style) title=(title) { (row.hits()) " of " (row.trials) } }
 }
 
 #[cfg(test)]
@@ -213,6 +214,7 @@ mod tests {
     use super::*;
     use crate::cli::tests::pretty;
     use crate::text::documented_formats::assert_documented;
+    use crate::text::html::tests::unstyled;
 
     fn calibration() -> Calibration {
         let trial = |name: &str| trial(&[name], 2.5);
@@ -266,12 +268,7 @@ mod tests {
         let mut calibration = calibration();
         calibration.processes = calibration.simulated.split_off(1);
         insta::assert_snapshot!("calibration-markdown", markdown(&calibration));
-        insta::assert_snapshot!(
-            "calibration-page",
-            html(&calibration)
-                .replace(crate::text::html_builder::STYLE, "")
-                .replace(partita_reports::markup::STYLE, "")
-        );
+        insta::assert_snapshot!("calibration-page", unstyled(&html(&calibration)));
         let output = serde_json::to_value(&calibration).unwrap();
         assert_documented("calibration.json", &output);
         insta::assert_snapshot!("calibration-json", pretty(&output));

@@ -31,7 +31,6 @@ use crate::run::directory;
 use crate::run::subprocess::FinishedRun;
 use crate::search::driver::{Driver, Search, Turn};
 use crate::search::tally::Ending;
-use crate::triage::signature::Signature;
 use crate::triage::trigger::{Need, with_milder};
 use crate::triage::{Case, Shrank};
 
@@ -52,8 +51,8 @@ pub(crate) struct Finding {
     pub(crate) seconds: f64,
     pub(crate) outcome: FinishedRun,
     pub(crate) plan: Plan,
-    /// The signature of the run's first violation that is not suppressed.
-    pub(crate) signature: Signature,
+    /// Its first violation that is not known, as this run has shown it.
+    pub(crate) case: Case,
     /// Whether it was shrunk already.
     pub(crate) is_sorted: bool,
 }

@@ -139,6 +139,8 @@ pub(crate) struct Session {
     pub(crate) gaps_before: BTreeMap<String, GapCount>,
     pub(crate) warnings_before: warnings::Warnings,
     pub(crate) night: Night,
+    /// The faults that only this machine rules out, by their obstacle.
+    pub(crate) obstacles: BTreeMap<String, Vec<String>>,
     /// The planned load of the runs that have ended, and the part of it that came after a violation which was only excused.
     pub(crate) load_ms: u64,
     pub(crate) unjudged_ms: u64,
@@ -283,6 +285,7 @@ impl Hunt {
                 gaps_before: dir.corpus.gaps.clone(),
                 warnings_before: dir.corpus.warnings.clone(),
                 night: Night::begin(plan.folder_of_definition()),
+                obstacles: plan.obstacles(),
                 ..Session::default()
             },
             dir,

@@ -1,4 +1,7 @@
 //! The plans of earlier findings, with which a hunt begins. Otherwise a rare bug would fail one night, and pass the next.
+//!
+//! A plan begins only in the first half of the budget, so that old bugs leave time for new ones. It is tried until it shows its bug, or
+//! as often as [`Tries::wanted`](crate::triage::tries::Tries::wanted) says: often enough to show a fix within three nights.
 
 use std::path::Path;
 

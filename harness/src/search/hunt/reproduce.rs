@@ -66,12 +66,18 @@ pub(crate) fn reproduce(
         time,
         is_interrupted,
     };
-    let shrinking = shrink::shrink_to(&finding.signature, None, &finding.plan, &options, on_progress);
+    let shrinking = shrink::shrink_to(
+        &finding.case.signature,
+        None,
+        &finding.plan,
+        &options,
+        on_progress,
+    );
     // Only the counts of these runs matter. Failing to remove them does not affect the finding.
     let _ = partita_stored_run::remove_scratch(&options.runs_dir);
     let shrinking = shrinking?;
     if let Some(case) = dir.corpus.cases.iter_mut().find(|it| {
-        it.signature == finding.signature && !it.is_simulated && options.original.ends_with(&it.run)
+        it.signature == finding.case.signature && !it.is_simulated && options.original.ends_with(&it.run)
     }) {
         shrinking.update(case, &finding.plan)?;
         case.plan = SMALL_PLAN.into();

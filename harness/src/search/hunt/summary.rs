@@ -17,7 +17,7 @@ use crate::search::tally::{Summary, Tally};
 use crate::text::units::counted;
 use crate::triage::Case;
 use crate::triage::known::{self, Suppression};
-use crate::triage::show::Listing;
+use crate::triage::show::{Listing, news};
 
 /// So many findings are named in the reason.
 const NAMES_MAX: usize = 3;
@@ -180,7 +180,7 @@ impl<'a> HuntSummary<'a> {
             lack: match self.is_interrupted {
                 true => Some("then the hunt was interrupted"),
                 false if session.control.is_some() && session.tally.known == 0 => {
-                    Some("its control had a violation")
+                    Some("a simpler run, with one client and no fault, had a violation")
                 }
                 false if session.tally.known > 0 && !session.has_tested => {
                     Some("they left too little to be tested")
@@ -244,7 +244,7 @@ impl<'a> HuntSummary<'a> {
         match (&self.session.control, reason) {
             (Some(control), _) if control.is_never_right => format!("{NEVER_RIGHT}: {}", control.shown),
             (Some(control), reason) => format!(
-                "{}. The control fails {}",
+                "{}. A simpler run fails {}",
                 reason.trim_end_matches('.'),
                 control.suspects()
             ),
@@ -259,7 +259,9 @@ impl<'a> HuntSummary<'a> {
             true => format!("{} ({})", it.name(), it.status()),
             false => it.name(),
         }));
-        if !names.is_empty() && self.found.as_ref().is_none_or(|it| it.0.is_sorted) {
+        if let Some(news) = news(self.failing())
+            && self.found.as_ref().is_none_or(|it| it.0.is_sorted)
+        {
             let is_left = self.session.before > 0 && self.failing().any(|it| it.last <= self.session.before);
             let left = if is_left {
                 ", and before the hunt was last cut off"
@@ -273,8 +275,7 @@ impl<'a> HuntSummary<'a> {
                 .as_ref()
                 .map(|it| counted(it.seeds, "simulated seed"));
             return format!(
-                "{} in {} ({}){left}: {}",
-                counted(names.len() as u64, "finding"),
+                "{news}, in {} ({}){left}: {}",
                 Vec::from_iter(runs.into_iter().chain(seeds)).join(" and "),
                 minutes(self.work().seconds),
                 names[..names.len().min(NAMES_MAX)].join("; ")
@@ -301,12 +302,11 @@ impl<'a> HuntSummary<'a> {
         };
         let (number, after) = (finding.number, minutes(finding.seconds));
         // A finding without a name is described by the reason, which is printed only once.
-        let (name, reason) = match self.case_of(finding) {
-            Some(case) if !case.followed.is_empty() => {
-                (case.name(), case.story.lines().next().unwrap_or_default())
-            }
+        let (name, reason) = match &finding.case {
+            case if !case.followed.is_empty() => (case.name(), case.story.lines().next().unwrap_or_default()),
             _ => {
                 let names = finding
+                    .case
                     .signature
                     .crash()
                     .map_or_else(|| finding.outcome.findings(), |it| vec![it]);
@@ -321,11 +321,13 @@ impl<'a> HuntSummary<'a> {
                 )
             }
         };
-        format!("{name}, in run {number}, after {after}: {reason}")
+        let stored = self.case_of(finding).filter(|_| has_past);
+        let status = String::from_iter(stored.map(|it| format!(" ({})", it.status())));
+        format!("{name}{status}, in run {number}, after {after}: {reason}")
     }
 
-    pub(crate) fn case_of(&self, finding: &Finding) -> Option<&Case> {
-        (self.failing()).find(|it| it.signature == finding.signature && !it.is_simulated)
+    fn case_of(&self, finding: &Finding) -> Option<&Case> {
+        (self.failing()).find(|it| it.signature == finding.case.signature && !it.is_simulated)
     }
 
     /// Each suppression, how often it has matched since the hunt was resumed, and the runs since it last did.
@@ -349,11 +351,12 @@ impl<'a> HuntSummary<'a> {
 
     /// The command that resumes the hunt.
     pub(crate) fn resume(&self) -> String {
-        let mut words = vec![
-            "hunt".into(),
-            "--resume".into(),
-            self.directory.display().to_string(),
-        ];
+        self.resume_in(self.directory)
+    }
+
+    /// The command that resumes the hunt, with this path to its directory.
+    pub(crate) fn resume_in(&self, directory: &Path) -> String {
+        let mut words = vec!["hunt".into(), "--resume".into(), directory.display().to_string()];
         words.extend((self.keeps_going || self.found.is_some()).then(|| "--keep-going".into()));
         command(&words)
     }

@@ -14,7 +14,7 @@ use crate::search::hunt::saved_state::{Unexplained, WEAK};
 use crate::search::hunt::summary::{HuntSummary, minutes};
 use crate::text::console::plain;
 use crate::text::units::counted;
-use crate::triage::{Case, known};
+use crate::triage::known;
 
 /// So many functions or values are named in a line.
 const NAMES_MAX: usize = 40;
@@ -43,7 +43,7 @@ pub(in crate::cli::hunt) fn text(summary: &HuntSummary<'_>, is_verbose: bool) ->
     }
 }
 
-/// The same for a terminal: as many lines as fit, without the suppressions that the page has.
+/// The result for a terminal: as many lines as fit, without the suppressions that the page has.
 pub(in crate::cli::hunt) fn screen(summary: &HuntSummary<'_>, width: usize) -> String {
     let verdict = format!(
         "{}: {}\n",
@@ -180,8 +180,7 @@ fn violation(summary: &HuntSummary<'_>) -> Option<String> {
         .next()
         .filter(|it| !has_steps && !it.story.is_empty());
     text.extend(first.map(|it| format!("  {}\n", excerpt(&it.story))));
-    let in_order = summary.case_of(finding).map(Case::in_order);
-    text.extend(in_order.iter().flatten().map(|it| format!("  {it}\n")));
+    text.extend(finding.case.consequences().iter().map(|it| format!("  {it}\n")));
     text += &match reproduction.runs {
         0 => "  again: there was no time to count how often the same plan fails (--shrink-time)\n".to_owned(),
         runs => format!(
@@ -410,9 +409,16 @@ pub(in crate::cli::hunt) fn unchecked<'a>(summary: &'a HuntSummary<'_>) -> impl 
     })
 }
 
+/// A sentence for each obstacle that has kept faults out of all runs.
+pub(in crate::cli::hunt) fn obstacles<'a>(summary: &'a HuntSummary<'_>) -> impl Iterator<Item = String> + 'a {
+    let obstacles = summary.session.obstacles.iter();
+    obstacles.map(|(why, faults)| format!("this machine can't inject {}: {why}", faults.join(", ")))
+}
+
 /// What the runs did not check or try.
 fn gaps(summary: &HuntSummary<'_>) -> String {
-    let mut text = String::from_iter(unchecked(summary).map(|it| format!("  {it}\n")));
+    let lines = obstacles(summary).chain(unchecked(summary));
+    let mut text = String::from_iter(lines.map(|it| format!("  {it}\n")));
     text += &listed("planned, but never took effect", &never_took(summary, true));
     text += &listed("never called", &summary.unused.never_called);
     text += &listed("never succeeded", &summary.unused.never_ok);

@@ -38,7 +38,7 @@ fn finding(outcome: FinishedRun) -> Finding {
     Finding {
         number: 4,
         is_sorted: false,
-        signature: Default::default(),
+        case: Default::default(),
         seconds: 54.0,
         outcome,
         plan: plan("kill"),
@@ -243,6 +243,37 @@ fn a_warning_is_stored_and_told_whatever_the_verdict() {
         assert!(text(&failed).contains("n1 grew") && details(&failed).contains("n1 grew"));
         assert_documented("partita hunt --json", &json(&failed));
     }
+}
+
+#[test]
+fn the_first_lines_count_new_findings_and_name_the_faults_that_the_machine_lacks() {
+    let ongoing = Case {
+        count: 2,
+        story: "The node said `no`.".into(),
+        ..case("stale read", "kill")
+    };
+    let corpus = Corpus {
+        cases: vec![ongoing, case("lost write", "kill")],
+        ..three_runs()
+    };
+    let (home, mut summary) = (tempfile::tempdir().unwrap(), ended(&corpus));
+    summary.directory = home.path();
+    summary.session.obstacles = [("there is no `/dev/fuse`".into(), vec!["power-cut".into()])].into();
+    assert_eq!(
+        summary.reason(),
+        "1 new finding, 1 ongoing, in 3 runs (40 s): lost write (new); stale read (ongoing)"
+    );
+    super::super::overview::of(&summary).write().unwrap();
+    let [markdown, page] =
+        ["summary.md", "index.html"].map(|it| std::fs::read_to_string(home.path().join(it)).unwrap());
+    let unfolded = markdown.split("<details>").next().unwrap();
+    assert!(
+        unfolded.starts_with("## ❌ Partita: invalid (1 new finding, 1 ongoing)\n")
+            && unfolded.contains("Warning: this machine can't inject power-cut: there is no"),
+        "{markdown}"
+    );
+    let page = crate::text::html::tests::unstyled(&page);
+    assert!(page.contains("<code>no</code>") && !page.contains('`'), "{page}");
 }
 
 #[test]

@@ -176,15 +176,10 @@ impl Hunting<'_> {
             ));
             waits |= is_open;
         }
-        let signature = cases
-            .iter()
-            .find(|it| it.fails())
-            .unwrap_or(&cases[0])
-            .signature
-            .clone();
+        let case = cases.iter().find(|it| it.fails()).unwrap_or(&cases[0]).clone();
         let finding = Finding {
             number,
-            signature,
+            case,
             seconds,
             outcome,
             plan,
