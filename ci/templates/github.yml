@@ -1,4 +1,5 @@
-# Hunts in your system every night. Copy this to .github/workflows/partita.yml, and fill in `env` and the step "Build your system".
+# Hunts in your system every night, and briefly for each pull request. Copy this to .github/workflows/partita.yml, and fill in
+# `env` and the step "Build your system". For a second system, give another copy another `name`.
 # The manual is Partita's docs/nightly/ci.md.
 name: partita
 
@@ -6,7 +7,7 @@ on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
-  # pull_request:
+  pull_request:
 
 env:
   PARTITA_GIT: ""             # the URL of Partita's Git repository
@@ -15,16 +16,20 @@ env:
   PARTITA_SHA256: ""          # and its SHA-256
   DEFINITION: mykv/mykv.toml
   BUDGET: 20m
+  PULL_REQUEST_BUDGET: 2m
 
 permissions:
   contents: read
+  actions: read               # to find the last artifact
 
-concurrency: partita-${{ github.ref }}
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   hunt:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 120      # raise it for a BUDGET above 90m
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -82,9 +87,34 @@ jobs:
           path: .partita/hunt/corpus.json
           key: partita-hunt-${{ env.DEFINITION }}-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: partita-hunt-${{ env.DEFINITION }}-
+      # Any error fails the job, which would otherwise forget the findings. An artifact from a fork is never taken.
+      - name: If the cache is lost, take the findings from the last artifact
+        if: hashFiles('.partita/hunt/corpus.json') == ''
+        env:
+          TOKEN: ${{ github.token }}
+          BRANCH: ${{ github.base_ref || github.ref_name }}
+        run: |
+          sudo apt-get install -y -qq --no-install-recommends ca-certificates curl jq unzip
+          reply=$(mktemp)
+          get() { curl -fsSL --retry 3 -H "Authorization: Bearer $TOKEN" -o "$reply" "$GITHUB_API_URL/repos/$GITHUB_REPOSITORY/actions/$1" "${@:2}"; }
+          get "artifacts?per_page=100" --get --data-urlencode "name=$GITHUB_WORKFLOW-state"
+          artifact=$(jq '.artifacts | map(select(.expired | not)
+            | select(.workflow_run | .head_branch == env.BRANCH and .head_repository_id == .repository_id))
+            | max_by(.created_at) | .id // empty' "$reply")
+          if [ -n "$artifact" ]; then
+            get "artifacts/$artifact/zip"
+            mkdir -p .partita/hunt
+            unzip -q "$reply" corpus.json -d .partita/hunt
+            echo "The state of the hunt came from artifact $artifact."
+          fi
       - name: Hunt
-        run: exec .partita/bin/partita hunt "$DEFINITION" --keep-going --time-budget "$BUDGET" --dir .partita/hunt
-      - if: always() && hashFiles('.partita/hunt/corpus.json') != ''
+        run: |
+          if [ "$GITHUB_EVENT_NAME" = pull_request ]; then BUDGET=$PULL_REQUEST_BUDGET; fi
+          # The last step shows the summary, since this one may be cancelled.
+          export GITHUB_STEP_SUMMARY=$RUNNER_TEMP/summary.md
+          exec .partita/bin/partita hunt "$DEFINITION" --keep-going --time-budget "$BUDGET" --dir .partita/hunt
+      # A pull request replays the findings of the nights, and changes none of them.
+      - if: always() && github.event_name != 'pull_request' && hashFiles('.partita/hunt/corpus.json') != ''
         uses: actions/cache/save@27d5ce7f107fe9357f9df03efb73ab90386fccae # v5.0.5
         with:
           path: .partita/hunt/corpus.json
@@ -96,12 +126,21 @@ jobs:
         run: |
           .partita/bin/partita report .partita/hunt --export "$RUNNER_TEMP/export/.partita/hunt"
           cd "$RUNNER_TEMP/export"
+          cp .partita/hunt/corpus.json "$RUNNER_TEMP"
           if [ -f .partita/hunt/index.html ]; then
             cp .partita/hunt/index.html "$RUNNER_TEMP/hunt-$GITHUB_RUN_ATTEMPT.html"
             report=$(sed -n 's|^  report: .*\(\.partita/hunt/runs/.*/report\.html\).*|\1|p' .partita/hunt/summary.md | head -n 1)
             if [ -f "$report" ]; then cp "$report" "$RUNNER_TEMP/finding-$GITHUB_RUN_ATTEMPT.html"; fi
           fi
           tar --sparse -czf "$RUNNER_TEMP/hunt-$GITHUB_RUN_ATTEMPT.tar.gz" .partita/hunt
+      - if: always() && github.event_name != 'pull_request'
+        uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
+        with:
+          name: ${{ github.workflow }}-state
+          path: ${{ runner.temp }}/corpus.json
+          overwrite: true
+          if-no-files-found: ignore
+          retention-days: 90
       - id: page
         if: always()
         uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
@@ -126,13 +165,20 @@ jobs:
           archive: false
           if-no-files-found: ignore
           retention-days: 30
-      - name: Link to the results
+      - name: Show the result, and link to its files
         if: always()
         env:
           PAGE: ${{ steps.page.outputs.artifact-url }}
           FINDING: ${{ steps.finding.outputs.artifact-url }}
           FILES: ${{ steps.files.outputs.artifact-url }}
         run: |
+          summary=$RUNNER_TEMP/summary.md
+          if [ ! -s "$summary" ]; then summary=$RUNNER_TEMP/export/.partita/hunt/summary.md; fi
+          if [ -f "$summary" ]; then
+            { cat "$summary"; echo; } >>"$GITHUB_STEP_SUMMARY"
+            # The first line counts the new findings. As an annotation, it stands at the top of the run's page.
+            sed -n '1s/^## ❌ /::error::/p' "$summary"
+          fi
           link() { if [ -n "$2" ]; then echo "- [$1]($2)$3" >>"$GITHUB_STEP_SUMMARY"; fi; }
           link "The report of the first finding that is not suppressed" "$FINDING"
           link "The hunt's page" "$PAGE" " (its links to reports work only in the unpacked archive)"

@@ -1,12 +1,29 @@
-# Hunts in your system every night. Copy this into .gitlab-ci.yml, fill in `variables`, and create a pipeline schedule.
+# Hunts in your system every night, and briefly for each merge request. gitlab-root.yml says where this file goes.
 # The manual is Partita's docs/nightly/ci.md.
+spec:
+  inputs:
+    stage:
+---
 partita:
+  stage: $[[ inputs.stage ]]
+  needs: []
+  # The night has none of your defaults, so the short hunt does without them too. Add `tags` here if your runners need them.
+  inherit:
+    default: false
+    variables: false
   image: debian:12
   timeout: 2h
-  resource_group: partita-$CI_COMMIT_REF_SLUG
+  resource_group: $CI_JOB_NAME_SLUG-$CI_COMMIT_REF_SLUG
   rules:
-    - if: $CI_PIPELINE_SOURCE == "schedule" || $CI_PIPELINE_SOURCE == "web"
-    # - if: $CI_PIPELINE_SOURCE == "merge_request_event"
+    - if: $PARTITA_HUNT == "1"
+      variables:
+        NIGHTS_BRANCH: $CI_COMMIT_REF_NAME
+        STATE_POLICY: pull-push
+        EXPORT_POLICY: push
+    # A merge request has one of these two kinds of pipeline. It replays the findings of the nights, and changes none of them.
+    - if: $CI_MERGE_REQUEST_ID || ($CI_PIPELINE_SOURCE == "push" && $CI_COMMIT_BRANCH && $CI_COMMIT_BRANCH != $CI_DEFAULT_BRANCH)
+      variables:
+        BUDGET: 2m
   variables:
     PARTITA_GIT: ""             # the URL of Partita's Git repository
     PARTITA_REV: ""             # the full hash of one of its commits
@@ -14,12 +31,25 @@ partita:
     PARTITA_SHA256: ""          # and its SHA-256
     DEFINITION: mykv/mykv.toml
     BUDGET: 20m
+    # At its `timeout`, a job loses its cache and its artifacts. So the script ends earlier. Raise both for a BUDGET above 80m.
+    RUNNER_SCRIPT_TIMEOUT: 110m
+    # Leave these as they are. The rule for the night overrides them.
+    NIGHTS_BRANCH: $CI_DEFAULT_BRANCH
+    STATE_POLICY: pull
+    EXPORT_POLICY: pull
   cache:
     - key: partita-bin-$PARTITA_REV$PARTITA_SHA256
       paths: [.partita/bin/]
       when: always              # also after a failed job
     - key: $CI_JOB_NAME_SLUG-hunt-$CI_COMMIT_REF_SLUG
       paths: [.partita/hunt/corpus.json]
+      policy: $STATE_POLICY
+      when: always
+    # Other branches can't read the caches of a protected one. They get this copy without secrets, which a night never reads.
+    - key: $CI_JOB_NAME_SLUG-export-$NIGHTS_BRANCH
+      paths: [.partita/export/corpus.json]
+      unprotect: true
+      policy: $EXPORT_POLICY
       when: always
   script:
     - |
@@ -47,6 +77,32 @@ partita:
           rustup run --install 1.95.0 cargo install --locked --force --root .partita --git "$PARTITA_GIT" --rev "$PARTITA_REV" partita
       fi
       unset PARTITA_TOKEN
+    # If the cache is lost, the findings come from the last artifact. A job's own token may not list pipelines, so create a masked
+    # variable PARTITA_API_TOKEN with the scope read_api. Any error but a missing file fails the job, which would otherwise forget them.
+    - |
+      if [ -d .partita/export ]; then rm -rf .partita/hunt; mv .partita/export .partita/hunt; fi
+      if [ -f .partita/hunt/corpus.json ]; then
+        echo "The state of the hunt came from the cache."
+      elif [ -z "$PARTITA_API_TOKEN" ]; then
+        echo "The hunt begins without earlier findings: the cache has none, and PARTITA_API_TOKEN is not set."
+      else
+        apt-get install -y -qq --no-install-recommends ca-certificates curl jq
+        reply=$(mktemp)
+        get() { curl -sSL --retry 3 -H "Authorization: Bearer $PARTITA_API_TOKEN" -o "$reply" "$CI_API_V4_URL/projects/$CI_PROJECT_ID/$1" "${@:2}"; }
+        get "pipelines?source=schedule&per_page=100" --fail --get --data-urlencode "ref=$NIGHTS_BRANCH"
+        for pipeline in $(jq '.[].id' "$reply"); do
+          get "pipelines/$pipeline/jobs" --fail
+          job=$(jq --arg name "$CI_JOB_NAME" '.[] | select(.name == $name) | .id' "$reply")
+          if [ -z "$job" ]; then continue; fi
+          status=$(get "jobs/$job/artifacts/.partita/export/corpus.json" --write-out '%{http_code}')
+          if [ "$status" = 404 ]; then continue; fi
+          if [ "$status" != 200 ]; then echo "The artifact of job $job can't be read: HTTP $status." >&2; exit 1; fi
+          install -D -m 644 "$reply" .partita/hunt/corpus.json
+          echo "The state of the hunt came from the artifact of job $job."
+          break
+        done
+      fi
+      unset PARTITA_API_TOKEN
     # Build your system here.
     - apt-get install -y -qq --no-install-recommends python3
     - .partita/bin/partita hunt "$DEFINITION" --keep-going --time-budget "$BUDGET" --dir .partita/hunt
