@@ -88,7 +88,7 @@ function framesCaption(log, frames, isFollowed) {
     frames.some((frame) => frame.states.some((it) => it.odd)) && "≠ has another command than the others.",
     log.ballots.length > 0 && `Ballots are named in their order: B1 is ${log.ballots[0]}.`,
     isFollowed && "The shaded index is that of the entry that is followed below.",
-    frames.some((it) => it.leftOut > 0) && "The page has only a part of the trace, and the steps show where events are left out.",
+    frames.some((it) => it.leftOut > 0) && "The page has only a part of the trace, and dotted lines among the steps show where events are left out.",
   ].filter(Boolean).join(" ");
 }
 

@@ -11,8 +11,8 @@ import { shared } from "./selection.mjs";
  *   lanes?: string[], states?: import("./traffic.mjs").LaneState[]}} Logs
  * @typedef {{from: number, to: number, fate: string, took_us: number | null, is_arrival: boolean, is_foldable: boolean}} Route
  * @typedef {{levels: [line: number, kind: string][], routes: Route[]}} Details
- * @typedef {{time: number | null, source: string, text: string, kind: string, route?: Route, line?: number, finding?: Finding}} Step
- *   `line` is that of the trace, and `finding` is the violation that the step stands for.
+ * @typedef {{time: number | null, source: string, text: string, kind: string, route?: Route, line?: number, leftOut?: number, finding?: Finding}} Step
+ *   `line` is that of the trace, `leftOut` counts the events that are missing before it, and `finding` is the violation that it stands for.
  */
 
 const OTHER_SOURCES = ["fault", "gap", "message", "stall"];
@@ -24,7 +24,7 @@ const MAIN = "main steps";
 const STEP_FILTERS = new Map([
   [MAIN, MAIN_KINDS],
   ["all", [...MAIN_KINDS, "event", "gap", "stall", "plain", "warned", "erred", "message", "hindered"]],
-  ["events", ["event", "notable", "marked", "gap"]],
+  ["events", ["event", "notable", "marked"]],
   ["logs", ["plain", "warned", "erred", "gap"]],
   ["warnings and errors", ["warned", "erred"]],
   ["errors", ["erred"]],
@@ -37,6 +37,7 @@ function logsCaption({ nodes, aligned, by_stamps: byStamps, messages: [all] }) {
   const cut = nodes.filter((it) => it.left_out > 0 || it.cut)
     .map((it) => `${it.node} has ${whole(it.shown)} of ${it.cut ? "over " : ""}${counted(it.shown + it.left_out, "line")}`);
   return [
+    "A dotted line stands for events of the trace that the page leaves out.",
     "An event of the trace came at its time or a little later, so it can stand above a message that caused it.",
     !aligned && "Logs are listed node by node, because the offset between their clocks is unknown.",
     aligned && byStamps && "Log lines are timed by their own timestamps, which a fault of the clock makes wrong.",
@@ -90,11 +91,10 @@ function stepsOf({ findings, anomalies, replicated_log: log }, frames, finding) 
   const broken = new Map(log?.invariants.map((it) => [it.lines.at(-1), it.name]));
   /** @param {Frame} frame The trace does not say which of a node's reads is whose, so these are all that it worked on meanwhile. */
   const isDuringWrongAnswer = ({ isRead, node, time }) => isRead && node === wrong?.node && time !== null && time >= wrong.time[0] && time < (wrong.time[1] ?? 0);
-  const events = frames.flatMap((frame, at) => {
+  const events = frames.map((frame) => {
     const { time, node, what, line, isNotable, leftOut } = frame;
     const kind = broken.has(line) ? "violation" : marked.has(line) || isDuringWrongAnswer(frame) ? "marked" : isNotable ? "notable" : "event";
-    const gap = { time: frames[at - 1]?.time ?? null, source: "trace", kind: "gap", text: `left out here: ${counted(leftOut, "event")} before line ${line} of the trace` };
-    return [...(leftOut > 0 ? [gap] : []), { time, line, source: node, kind, text: broken.has(line) ? `breaks ${broken.get(line)}: ${what}` : what }];
+    return { time, line, source: node, kind, leftOut, text: broken.has(line) ? `breaks ${broken.get(line)}: ${what}` : what };
   });
   // Of several transactions that contradict each other, each has ended at a time of its own.
   const operations = (anomaly?.timed ? anomaly.operations : []).filter((it) => it.part !== "context" && (it !== wrong || it.time[1] !== finding?.moment))
@@ -115,6 +115,8 @@ export function stepsView(page, diagram) {
   let frames = [];
   /** Positions in `all`: those that the filter leaves, and that of the cursor. */
   let [found, current] = [/** @type {number[]} */ ([]), -1];
+  /** @type {number[]} For each row, how many events of the trace the page lacks between it and the row above. */
+  let leftOut = [];
   let [usual, isChosen] = [MAIN, false];
   /** @type {Finding | undefined} */
   let chosen;
@@ -126,7 +128,8 @@ export function stepsView(page, diagram) {
     list.show(row);
     const arrival = step?.route?.fate === "prompt" ? `\nIt arrived ${step.route.took_us ?? 0} µs later.` : "";
     const shown = found[row] === current ? step : all[found[Math.max(row, 0)]];
-    detail.textContent = shown ? visible(`${shown.source}: ${shown.text}${shown === step ? arrival : ""}`) : "";
+    const gap = leftOut[row] > 0 ? `\nDotted line: the page leaves out ${counted(leftOut[row], "event")} of the trace before this step.` : "";
+    detail.textContent = shown ? visible(`${shown.source}: ${shown.text}${shown === step ? arrival : ""}${gap}`) : "";
   };
   /** @param {number | undefined} at */
   const go = (at) => {
@@ -145,7 +148,7 @@ export function stepsView(page, diagram) {
     fill: (cells, row) => {
       const { time, source, text, kind, line } = all[found[row]];
       [time === null ? (line ? "start" : "") : `${line ? "≥" : ""}${clock(time)}`, source, text].forEach((it, i) => { cells[i].textContent = visible(it); });
-      return `of-${kind}`;
+      return `of-${kind} ${leftOut[row] > 0 ? "after-gap" : ""}`;
     },
     choose: (row) => go(found[row]),
   });
@@ -163,12 +166,12 @@ export function stepsView(page, diagram) {
     // Whoever searches means everything.
     if (!isChosen) fields.show.value = words.length > 0 ? "all" : usual;
     const kinds = STEP_FILTERS.get(fields.show.value);
-    // A gap is shown where the steps around it are.
-    const hidden = { events: "logs", logs: "trace" }[fields.show.value];
     /** @param {Step} step */
     const isSought = ({ source, route, text, kind }) => words.every((word) => `${source} ${text}`.toLowerCase().includes(word))
       && (OF_ALL_NODES.includes(kind) && !route || node === "" || source === node || [route?.from, route?.to].some((it) => logs.lanes?.[it ?? -1] === node));
-    found = all.flatMap((it, at) => ((kinds?.includes(it.kind) || ["fault", "violation"].includes(it.kind)) && !(it.kind === "gap" && it.source === hidden) && isSought(it) ? [at] : []));
+    found = all.flatMap((it, at) => ((kinds?.includes(it.kind) || ["fault", "violation"].includes(it.kind)) && isSought(it) ? [at] : []));
+    // Only a list of all events could be taken for complete.
+    leftOut = kinds?.includes("event") ? found.map((at, row) => all.slice((found[row - 1] ?? -1) + 1, at + 1).reduce((sum, it) => sum + (it.leftOut ?? 0), 0)) : [];
     list.setCount(found.length);
     count.textContent = `${whole(found.length)} of ${whole(all.length)}`;
     diagram?.use(all.filter((it) => !it.line && it.kind !== "gap" && (it.route || OF_ALL_NODES.includes(it.kind)) && isSought(it)));
@@ -229,7 +232,7 @@ export function stepsView(page, diagram) {
       make("form", { role: "search", "aria-label": "Search the steps", submit },
         make("h2", { id: "steps-title" }, "Steps"), button("←", "Previous step", -1), button("→", "Next step", 1), Object.values(fields), count),
       list.view, detail,
-      make("details", { class: "small soft" }, make("summary", {}, "About these times"), logsCaption(logs))),
+      make("details", { class: "small soft" }, make("summary", {}, "About the times and the dotted lines"), logsCaption(logs))),
     /** @param {string} why */
     fail: (why) => list.view.replaceWith(make("p", {}, `The steps can't be shown: ${why}. The logs are in nodes/.`)),
     /** @type {(lines: Line[], details: Details, traced: Frame[]) => void} */

@@ -257,7 +257,7 @@ mod tests {
                 "[[schedule]]\nfaults = ['clock-skew:n3']\nat_ms = 1000\nfor_ms = 5000\nsettings.rate = {rate}\n\
                  [[schedule]]\nfor_ms = 1000\n{cut}"
             );
-            let faults = plan(&text).unwrap().faults;
+            let faults = plan(&text).unwrap().faults.clone();
             reaction::Reaction::of(&faults.iter().find(|it| it.fault == "partition").unwrap().settings)
         };
         let meets = "faults = ['partition:n3']\nat_ms = 3000";

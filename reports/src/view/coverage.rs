@@ -100,7 +100,7 @@ pub(super) fn untried_faults(run: &Run) -> Option<String> {
     (!missing.is_empty()).then(|| {
         format!(
             "Faults that this run did not plan, such as those of {}. `partita list faults` names them all.",
-            missing.join(", ")
+            missing.join(" or ")
         )
     })
 }
