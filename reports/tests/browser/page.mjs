@@ -183,7 +183,8 @@ function view(page) {
   return page.evaluate(() => {
     const shown = (selector) => [...document.querySelectorAll(selector)].filter((it) => it.offsetParent).map((it) => it.value || it.textContent);
     const parts = [".findings [aria-pressed=true]", ".tabs [aria-pressed=true]", "#steps .row.active", "#steps select", "#steps input", ".panel .row.active", ".panel .detail", ".fields input"];
-    return JSON.stringify([shared.state, ...parts.map(shown)]);
+    // An address has whole microseconds.
+    return JSON.stringify([shared.state.moment.toFixed(6), shared.state.line, shared.isWhole(), ...parts.map(shown)]);
   });
 }
 
