@@ -297,7 +297,7 @@ fn github_shows_the_summary_so_far_of_a_cancelled_hunt_and_any_other_once() {
             ("GITHUB_STEP_SUMMARY", shown.to_str().unwrap()),
         ];
         let output = run_script("github.yml", "::error::", temp, &variables);
-        assert_eq!(printed(&output).trim(), format!("::error::{heading}"));
+        assert_eq!(output.stdout, format!("::error::{heading}\n").as_bytes());
         assert_eq!(
             fs::read_to_string(&shown).unwrap(),
             format!("## ❌ {heading}\n\n")

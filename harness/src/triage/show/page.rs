@@ -86,10 +86,13 @@ impl Listing<'_> {
     fn story(&self, case: &Case) -> Markup {
         let (story, quoted) = case.story.split_once('\n').unwrap_or((&case.story, ""));
         let (in_order, elsewhere, report) = (case.in_order(), case.elsewhere(), self.link(case));
-        let is_shrunk = report != RunFile::Report.of(&case.run);
+        let is_shrunk = report != RunFile::Report.of(&case.run) || case.is_simulated && case.was_shrunk;
         html! {
             p { (prose(story)) }
-            @if !quoted.is_empty() { pre.wide { (quoted) } }
+            @if !quoted.is_empty() {
+                // A quotation stays as it is, but the sentence that introduces it does not.
+                pre.wide { @for line in quoted.lines() { @if line.ends_with(':') { (prose(line)) } @else { (line) } "\n" } }
+            }
             @if !in_order.is_empty() {
                 h4 { "In this run" }
                 ul { @for line in &in_order { li { (prose(line)) } } }

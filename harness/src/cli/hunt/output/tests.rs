@@ -249,7 +249,7 @@ fn a_warning_is_stored_and_told_whatever_the_verdict() {
 fn the_first_lines_count_new_findings_and_name_the_faults_that_the_machine_lacks() {
     let ongoing = Case {
         count: 2,
-        story: "The node said `no`.".into(),
+        story: "The node said `no`.\nThese lines of `a.log` show it:\n`b`".into(),
         ..case("stale read", "kill")
     };
     let corpus = Corpus {
@@ -273,7 +273,12 @@ fn the_first_lines_count_new_findings_and_name_the_faults_that_the_machine_lacks
         "{markdown}"
     );
     let page = crate::text::html::tests::unstyled(&page);
-    assert!(page.contains("<code>no</code>") && !page.contains('`'), "{page}");
+    assert!(
+        page.contains("<code>no</code>")
+            && page.contains("</code> show it:\n`b`")
+            && !page.contains("`/dev/fuse"),
+        "{page}"
+    );
 }
 
 #[test]
