@@ -85,16 +85,13 @@ pub(super) fn draw(plan: &Plan, constraints: &Constraints<'_>) -> anyhow::Result
     }
     // Our own servers answer reads whatever writes they hold.
     if !constraints.target.facts().is_ours && !plan.virtual_time {
+        let cuts =
+            |name: &str| fault::find(name).is_some_and(|it| fault::roles(it).contains(&FaultRole::Cut));
         let cuts_off_leader =
-            |it: &&mut PlannedFault| is_cut(&it.fault) && fault::hits_leader(&it.fault, &it.shape);
+            |it: &&mut PlannedFault| cuts(&it.fault) && fault::hits_leader(&it.fault, &it.shape);
         reaction::keep_writes_from_leader(faults.iter_mut().filter(cuts_off_leader), plan.seed);
     }
     Ok(Drawn { faults, left_out })
-}
-
-/// Whether the fault of this name cuts links between nodes.
-pub(super) fn is_cut(name: &str) -> bool {
-    fault::find(name).is_some_and(|it| fault::roles(it).contains(&FaultRole::Cut))
 }
 
 /// Repeats the shapes that hit the leader until they are half of all. At the pace of other systems few faults fit into a run,

@@ -6,13 +6,12 @@ use std::path::Path;
 
 use anyhow::{Context, anyhow, bail};
 use partita_generator::faults::FIRST_MS;
-use partita_generator::reaction;
 use partita_generator::tracks::{self, NoTime, Order};
 use partita_nemesis::fault;
 use serde::Deserialize;
 
 use super::fault_triggers::{self};
-use super::nemesis::{Constraints, Drawn, is_cut};
+use super::nemesis::{Constraints, Drawn};
 use super::schedule_syntax::Length;
 use super::schedule_syntax::{ScheduleTable, TableOrder};
 use super::{FAULTS_MAX, RunRequest};
@@ -98,7 +97,6 @@ pub(super) fn draw(
         let all = drawn.faults.len();
         bail!("the [[schedule]] tables make {all} faults; a plan may have at most {FAULTS_MAX}");
     }
-    reaction::keep_writes_from_slow_clocks(&mut drawn.faults, is_cut);
     Ok(drawn)
 }
 
@@ -248,25 +246,6 @@ mod tests {
         let text = read_back(&plan);
         // A plan is a file with tables, too.
         assert_eq!(ScheduleTable::parse(&text).unwrap(), plan.schedule);
-    }
-
-    #[test]
-    fn a_node_that_is_cut_off_while_its_clock_is_slow_gets_only_reads() {
-        let load = |rate: f64, cut: &str| {
-            let text = format!(
-                "[[schedule]]\nfaults = ['clock-skew:n3']\nat_ms = 1000\nfor_ms = 5000\nsettings.rate = {rate}\n\
-                 [[schedule]]\nfor_ms = 1000\n{cut}"
-            );
-            let faults = plan(&text).unwrap().faults.clone();
-            reaction::Reaction::of(&faults.iter().find(|it| it.fault == "partition").unwrap().settings)
-        };
-        let meets = "faults = ['partition:n3']\nat_ms = 3000";
-        assert_eq!(load(0.2, meets), Some(reaction::Reaction::Reads));
-        let rests = format!("{meets}\nsettings.load = 'rest'");
-        assert_eq!(load(0.2, &rests), Some(reaction::Reaction::Rest));
-        assert_eq!(load(1.5, meets), None);
-        assert_eq!(load(0.2, "faults = ['partition:n2']\nat_ms = 3000"), None);
-        assert_eq!(load(0.2, "faults = ['partition:n3']\nat_ms = 7000"), None);
     }
 
     #[test]

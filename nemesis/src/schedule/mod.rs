@@ -11,7 +11,6 @@ use std::time::Duration;
 use partita_generator::faults::PlannedFault;
 use partita_generator::milestone::Milestone;
 use partita_generator::possible_fault::FaultRole;
-use partita_generator::reaction::Reaction;
 use partita_history::{FaultOutcome, FaultPhase, FaultValue};
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
@@ -186,9 +185,7 @@ impl ScheduledFault {
             return;
         };
         let due = self.start + Duration::from_millis(self.planned.at_ms);
-        let lead_time = Reaction::of(&self.planned.settings).map_or(Duration::ZERO, Reaction::lead_time);
-        let announced = self.start + Duration::from_millis(self.planned.at_ms).saturating_sub(lead_time);
-        if stopped_before(&mut stop, announced).await {
+        if stopped_before(&mut stop, due).await {
             return;
         }
         let at = Failpoint::of(&self.planned.settings);
@@ -217,9 +214,6 @@ impl ScheduledFault {
             what: what + &settings,
             ..self.value(FaultPhase::Planned, began)
         });
-        if !lead_time.is_zero() && stopped_before(&mut stop, due).await {
-            return self.skip(began, "the run ended before it began".into());
-        }
 
         let context = &self.nemesis.context;
         let named = fault::named_group(fault, &self.planned.settings);

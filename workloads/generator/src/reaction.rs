@@ -3,8 +3,6 @@
 //! For example, a leader that is cut off makes reads wait once it has a write that it can't commit. Its stale reads show only if
 //! it gets no write.
 
-use std::time::Duration;
-
 use crate::faults::PlannedFault;
 use crate::settings::{Settings, Value};
 
@@ -32,15 +30,6 @@ impl Reaction {
         Some(Reaction::ALL[Reaction::NAMES.iter().position(|it| *it == name)?])
     }
 
-    /// How long before its fault the reaction begins. A write that is still under way at a cut stays pending, and hides what a
-    /// later one would hide.
-    pub fn lead_time(self) -> Duration {
-        match self {
-            Reaction::Reads | Reaction::OneWrite => Duration::from_millis(200),
-            Reaction::Rest => Duration::ZERO,
-        }
-    }
-
     /// Has the load react so to this fault.
     pub fn to(self, fault: &mut PlannedFault) {
         let name = Value::Text(Reaction::NAMES[self as usize].into());
@@ -52,21 +41,4 @@ impl Reaction {
 pub fn keep_writes_from_leader<'a>(cuts: impl Iterator<Item = &'a mut PlannedFault>, seed: u64) {
     let cuts = cuts.skip(usize::from(seed.is_multiple_of(2)));
     cuts.step_by(2).for_each(|cut| Reaction::Reads.to(cut));
-}
-
-/// Keeps writes from a node that is cut off while its clock is slow, unless the cut names a reaction itself. Only reads can show
-/// that a lease has lasted too long.
-pub fn keep_writes_from_slow_clocks(faults: &mut [PlannedFault], is_cut: impl Fn(&str) -> bool) {
-    let is_slow = |it: &&PlannedFault| {
-        it.fault == "clock-skew" && it.settings.number("rate").is_some_and(|rate| rate < 1.0)
-    };
-    let slow_clocks = Vec::from_iter(faults.iter().filter(is_slow).cloned());
-    for cut in faults.iter_mut().filter(|it| is_cut(&it.fault)) {
-        let is_met = |skew: &PlannedFault| {
-            skew.shape == cut.shape && (skew.at_ms..skew.at_ms + skew.for_ms).contains(&cut.at_ms)
-        };
-        if slow_clocks.iter().any(is_met) && Reaction::of(&cut.settings).is_none() {
-            Reaction::Reads.to(cut);
-        }
-    }
 }

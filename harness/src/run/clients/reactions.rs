@@ -109,9 +109,8 @@ impl Watched {
         let is_at_victim = self.victims.contains(asker.home);
         let was_sent_to_victim = asker.served_by.is_some_and(|it| self.victims.contains(it));
         match (self.reaction, phase) {
-            // The fault is to meet an idle cluster, and is in force before its probe has named the victims. Even a read may cause
-            // a write, as for an audit log.
-            (Reaction::Reads | Reaction::OneWrite, Planned) => Allowed::Nothing,
+            // The fault is in force before its probe has ended and named the victims.
+            (Reaction::Reads, Planned) => Allowed::Reads,
             (Reaction::Reads, Injected) if is_at_victim => Allowed::Reads,
             (Reaction::Reads, Injected) if was_sent_to_victim && self.awaits_successor => Allowed::Reads,
             (Reaction::Reads, Injected) if was_sent_to_victim && asker.is_writer => Allowed::AnythingAnew,
@@ -121,7 +120,7 @@ impl Watched {
                     false => Allowed::AnythingAnew,
                 }
             }
-            (Reaction::OneWrite, Injected) => Allowed::Nothing,
+            (Reaction::OneWrite, Planned | Injected) => Allowed::Nothing,
             (Reaction::Rest, Injected) if !is_first_half => Allowed::Nothing,
             (Reaction::Rest, Healed) if is_first_half => Allowed::Nothing,
             _ => Allowed::Anything,
@@ -190,7 +189,7 @@ mod tests {
         let mut reactions = reactions("reads");
         assert_eq!(allowed(&reactions, 0), [Anything; 3]);
         reactions.note_fault(&phase("planned", &[]), 0);
-        assert_eq!(allowed(&reactions, 0), [Nothing; 3]);
+        assert_eq!(allowed(&reactions, 0), [Reads; 3]);
         reactions.note_fault(&phase("injected", &ISOLATED), 0);
         reactions.note_leader("n1");
         assert_eq!(allowed(&reactions, 0), [Reads, Anything, Reads]);
