@@ -157,7 +157,8 @@ pub use specification::{Engine, FailMeaning, InitialState, Model, NilReads, Opti
 pub use verdict::anomaly_operations::Involved;
 pub use verdict::isolation::{Isolation, LevelResult};
 pub use verdict::{
-    Analysis, Anomaly, AnomalyFamily, AnomalyKind, Edge, EdgeKind, KeyResult, Partial, Step, Stuck, Verdict,
+    Analysis, Anomaly, AnomalyFamily, AnomalyKind, Edge, EdgeKind, KeyResult, Partial, PartialStep, Stuck,
+    Verdict,
 };
 pub use witness::{DescribedStep, Witness, WitnessError};
 

@@ -5,7 +5,7 @@ use partita_stored_run::{Run, RunFile};
 
 use crate::display;
 use crate::headline::{self, Headline};
-use crate::junit_xml::{Outcome, Suite};
+use crate::junit_xml::{Suite, TestOutcome};
 use crate::report::Report;
 use crate::run_words::RunWords;
 
@@ -42,7 +42,7 @@ fn render(run: &Report<'_>) -> String {
     let outcome = |verdict, message, details: String| {
         let gap = if details.is_empty() { "" } else { "\n\n" };
         let kind = display::verdict_id(verdict).to_owned();
-        Outcome::of(verdict, kind, message, format!("{details}{gap}Report: {report}"))
+        TestOutcome::of(verdict, kind, message, format!("{details}{gap}Report: {report}"))
     };
     let headline = Headline::of(run).whole();
     for check in summary.promises().into_iter().filter_map(|it| it.analysis) {
@@ -62,7 +62,7 @@ fn render(run: &Report<'_>) -> String {
         _ => {
             let weakness = summary.weakness().map(|why| format!("weakly tested: {why}"));
             let notes = Vec::from_iter(weakness.into_iter().chain(summary.caveat()));
-            Outcome::Passed((!notes.is_empty()).then(|| notes.join("\n")))
+            TestOutcome::Passed((!notes.is_empty()).then(|| notes.join("\n")))
         }
     };
     suite.case(class, "exercised", None, &exercised);

@@ -20,7 +20,7 @@ pub struct Suite {
 /// How a test case ended.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub enum Outcome {
+pub enum TestOutcome {
     /// It passed, with some output or none.
     Passed(Option<String>),
     /// It did not run, for this reason.
@@ -31,13 +31,13 @@ pub enum Outcome {
     Error(String, String, String),
 }
 
-impl Outcome {
+impl TestOutcome {
     /// Invalid and not exercised are failures. An unknown verdict and a harness failure are errors.
-    pub fn of(verdict: Verdict, kind: String, message: String, details: String) -> Outcome {
+    pub fn of(verdict: Verdict, kind: String, message: String, details: String) -> TestOutcome {
         match verdict {
-            Verdict::Valid => Outcome::Passed(None),
-            Verdict::Invalid | Verdict::NotExercised => Outcome::Failure(kind, message, details),
-            Verdict::Unknown | Verdict::HarnessFailure => Outcome::Error(kind, message, details),
+            Verdict::Valid => TestOutcome::Passed(None),
+            Verdict::Invalid | Verdict::NotExercised => TestOutcome::Failure(kind, message, details),
+            Verdict::Unknown | Verdict::HarnessFailure => TestOutcome::Error(kind, message, details),
         }
     }
 }
@@ -53,11 +53,11 @@ impl Suite {
     }
 
     /// Adds a test case.
-    pub fn case(&mut self, class: &str, name: &str, seconds: Option<f64>, outcome: &Outcome) {
+    pub fn case(&mut self, class: &str, name: &str, seconds: Option<f64>, outcome: &TestOutcome) {
         self.tests += 1;
-        self.failures += usize::from(matches!(outcome, Outcome::Failure(..)));
-        self.errors += usize::from(matches!(outcome, Outcome::Error(..)));
-        self.skipped += usize::from(matches!(outcome, Outcome::Skipped(_)));
+        self.failures += usize::from(matches!(outcome, TestOutcome::Failure(..)));
+        self.errors += usize::from(matches!(outcome, TestOutcome::Error(..)));
+        self.skipped += usize::from(matches!(outcome, TestOutcome::Skipped(_)));
         let problem = |element: &str, texts: [&str; 3]| {
             let [kind, message, details] = texts.map(escape);
             let end = match details.is_empty() {
@@ -67,13 +67,13 @@ impl Suite {
             format!(">\n      <{element} type=\"{kind}\" message=\"{message}\"{end}\n    </testcase>")
         };
         let end = match outcome {
-            Outcome::Passed(None) => "/>".to_owned(),
-            Outcome::Passed(Some(output)) => {
+            TestOutcome::Passed(None) => "/>".to_owned(),
+            TestOutcome::Passed(Some(output)) => {
                 format!("><system-out>{}</system-out></testcase>", escape(output))
             }
-            Outcome::Skipped(why) => format!(r#"><skipped message="{}"/></testcase>"#, escape(why)),
-            Outcome::Failure(kind, message, details) => problem("failure", [kind, message, details]),
-            Outcome::Error(kind, message, details) => problem("error", [kind, message, details]),
+            TestOutcome::Skipped(why) => format!(r#"><skipped message="{}"/></testcase>"#, escape(why)),
+            TestOutcome::Failure(kind, message, details) => problem("failure", [kind, message, details]),
+            TestOutcome::Error(kind, message, details) => problem("error", [kind, message, details]),
         };
         let (class, name) = (escape(class), escape(name));
         let time = seconds.map_or(String::new(), |seconds| format!(r#" time="{seconds:.3}""#));

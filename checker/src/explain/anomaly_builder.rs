@@ -13,7 +13,7 @@ use crate::monitor::MonitorResult;
 use crate::prose::Clock;
 use crate::search::{Budget, SearchResult, Strategy};
 use crate::subhistory::Entry;
-use crate::verdict::{Anomaly, Edge, EdgeKind, Partial, Step, Stuck};
+use crate::verdict::{Anomaly, Edge, EdgeKind, Partial, PartialStep, Stuck};
 
 /// The most completed operations that the brute-force search is asked about.
 const CONFIRMED_MAX: usize = 16;
@@ -290,7 +290,7 @@ fn up_to(object: &Object<'_>, others: &[Entry], order: &[u32], last: &Entry) -> 
     }
 }
 
-fn replay<'e>(object: &Object<'_>, order: impl Iterator<Item = &'e Entry>) -> (Vec<Step>, Value) {
+fn replay<'e>(object: &Object<'_>, order: impl Iterator<Item = &'e Entry>) -> (Vec<PartialStep>, Value) {
     let mut state = object.specification.initial();
     let mut steps = Vec::new();
     for entry in order {
@@ -298,7 +298,7 @@ fn replay<'e>(object: &Object<'_>, order: impl Iterator<Item = &'e Entry>) -> (V
             break;
         };
         state = next;
-        steps.push(Step {
+        steps.push(PartialStep {
             operation: entry.id,
             state: object.specification.describe_state(object.key, &state),
         });

@@ -6,7 +6,7 @@ use partita_history::{Value, counted};
 
 use super::{Objects, Op};
 use crate::prose::{Clock, client, client_via, list_first, sentence};
-use crate::verdict::{Anomaly, AnomalyKind, Edge, EdgeKind, Partial, Step, Stuck};
+use crate::verdict::{Anomaly, AnomalyKind, Edge, EdgeKind, Partial, PartialStep, Stuck};
 
 /// The most operations that a story lists, and the most clients at which it says that the order ends.
 pub(super) const LISTED_MAX: usize = 16;
@@ -172,7 +172,7 @@ fn partial(objects: &Objects<'_>, core: &[Op], longest: &[usize], in_any_order: 
             .specification
             .step(&state_of(&states, op), objects.class(op))
             .unwrap_or_default();
-        steps.push(Step {
+        steps.push(PartialStep {
             operation: op.id,
             state: key.specification.describe_state(key.name, &state),
         });

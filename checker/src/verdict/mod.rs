@@ -271,14 +271,14 @@ pub enum EdgeKind {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Partial {
     /// The operations that could be put in order, with the state after each.
-    pub steps: Vec<Step>,
+    pub steps: Vec<PartialStep>,
     /// The operations that had to come next, and why none of them could.
     pub stuck: Vec<Stuck>,
 }
 
 /// One step of a [`Partial`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Step {
+pub struct PartialStep {
     /// The operation that takes effect.
     pub operation: OpId,
     /// The model's state after it, in words.

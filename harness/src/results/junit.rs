@@ -1,7 +1,7 @@
 //! A result as JUnit XML, for CI systems.
 
 use partita_checker::Verdict;
-use partita_reports::junit_xml::{Outcome, Suite};
+use partita_reports::junit_xml::{Suite, TestOutcome};
 use partita_stored_run::RunFile;
 
 use super::{Overview, PAGE};
@@ -17,7 +17,7 @@ pub(super) fn junit(it: &Overview<'_>) -> String {
     }
     suite.property("report", &directory.join(PAGE).display().to_string());
     let outcome =
-        |verdict: Verdict, message, details| Outcome::of(verdict, verdict.to_string(), message, details);
+        |verdict: Verdict, message, details| TestOutcome::of(verdict, verdict.to_string(), message, details);
     let findings = String::from_iter(it.findings.iter().map(|(_, it)| it.text()));
     let all = format!("{}\n{}{findings}", it.reason, it.details);
     suite.case(
@@ -39,7 +39,7 @@ pub(super) fn junit(it: &Overview<'_>) -> String {
                     seen,
                     [consequences, stories.collect()].concat().join("\n"),
                 ),
-                false => Outcome::Skipped([vec![seen], consequences].concat().join("; ")),
+                false => TestOutcome::Skipped([vec![seen], consequences].concat().join("; ")),
             };
             // Among tests, the class tells the findings of one target from those of another.
             let class = if it.tests.is_empty() {
@@ -51,15 +51,17 @@ pub(super) fn junit(it: &Overview<'_>) -> String {
         }
     }
     for test in &it.tests {
-        let outcome = test.result.map_or(Outcome::Skipped("not done".into()), |done| {
-            let worst = done.worst_attempt();
-            let mut details = format!("reproduce: {}\nrun: ", worst.map_or("", |it| &it.command));
-            if let Some(run) = worst.and_then(|it| it.run.as_ref()) {
-                let report = RunFile::Report.of(&directory.join(run));
-                details += &format!("{}\nreport: {}", run.display(), report.display());
-            }
-            outcome(done.verdict, done.reason.clone(), details)
-        });
+        let outcome = test
+            .result
+            .map_or(TestOutcome::Skipped("not done".into()), |done| {
+                let worst = done.worst_attempt();
+                let mut details = format!("reproduce: {}\nrun: ", worst.map_or("", |it| &it.command));
+                if let Some(run) = worst.and_then(|it| it.run.as_ref()) {
+                    let report = RunFile::Report.of(&directory.join(run));
+                    details += &format!("{}\nreport: {}", run.display(), report.display());
+                }
+                outcome(done.verdict, done.reason.clone(), details)
+            });
         let seconds = test.result.map(|it| it.seconds);
         suite.case(&format!("partita.{}", test.target), test.name, seconds, &outcome);
     }

@@ -300,8 +300,8 @@ fn only_the_plan_works_out_where_nodes_are() {
 }
 
 /// What code that only renders may name of the checker: results, models by name, and the counts of faults and outages.
-const RESULTS: &str = "Analysis Anomaly AnomalyFamily AnomalyKind Edge EdgeKind Holds Level Model ObjectLevel Options Partial Severity Step \
-                       Stuck Verdict findings model";
+const RESULTS: &str = "Analysis Anomaly AnomalyFamily AnomalyKind Edge EdgeKind Holds Level Model ObjectLevel Options Partial PartialStep \
+                       Severity Stuck Verdict findings model";
 
 /// The first segment of each path into the checker; an empty one where the crate is renamed or imported whole.
 fn checker_items(code: &str) -> Vec<&str> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use partita_checker::{Analysis, Anomaly, Edge, Partial, Step, Stuck};
+use partita_checker::{Analysis, Anomaly, Edge, Partial, PartialStep, Stuck};
 use partita_history::{History, Moment, OpId, Operation};
 use partita_stored_run::history_queries;
 use serde::Serialize;
@@ -117,7 +117,7 @@ enum Part {
 struct Attempt {
     /// Steps before those shown.
     skipped: usize,
-    steps: Vec<Step>,
+    steps: Vec<PartialStep>,
     stuck: Vec<Stuck>,
 }
 
@@ -230,7 +230,7 @@ fn attempt(partial: &Partial, drawn: &BTreeSet<OpId>) -> Attempt {
     let steps = partial.steps.iter().rev();
     let skipped = partial.steps.len() - steps.take_while(|step| drawn.contains(&step.operation)).count();
     let clip = |text: &str| display::clip(text, STATE_CHARS_MAX);
-    let step = |step: &Step| Step {
+    let step = |step: &PartialStep| PartialStep {
         operation: step.operation,
         state: clip(&step.state),
     };
@@ -409,7 +409,7 @@ mod tests {
         );
         assert!(context.iter().all(|id| !named.contains(id)), "{context:?}");
 
-        let step = |operation| Step {
+        let step = |operation| PartialStep {
             operation,
             state: String::new(),
         };

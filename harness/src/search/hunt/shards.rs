@@ -27,7 +27,7 @@ const OVERTIME: Duration = Duration::from_secs(1_800);
 
 /// What came of one start of a shard.
 #[derive(Serialize)]
-pub(crate) struct Outcome {
+pub(crate) struct ShardOutcome {
     shard: u64,
     verdict: Verdict,
     reason: String,
@@ -98,7 +98,7 @@ pub(crate) fn has_violation(result: &str) -> bool {
 }
 
 /// Reads what a start of this shard left in its directory.
-pub(crate) fn outcome(shard: u64, start: &Path) -> anyhow::Result<Outcome> {
+pub(crate) fn outcome(shard: u64, start: &Path) -> anyhow::Result<ShardOutcome> {
     let about = || format!("the shard in `{}`", start.display());
     let corpus = Corpus::read(&start.join(files::HUNT))?;
     let stored = std::fs::read(start.join(RESULT))
@@ -130,7 +130,7 @@ pub(crate) fn outcome(shard: u64, start: &Path) -> anyhow::Result<Outcome> {
             format!("it was lost after a run had failed: see {}", runs.display()),
         ),
     };
-    Ok(Outcome {
+    Ok(ShardOutcome {
         shard,
         verdict,
         reason,
@@ -203,7 +203,7 @@ pub(crate) fn unite<'a>(
     )
 }
 
-impl Outcome {
+impl ShardOutcome {
     /// A start that was lost says nothing, unless it had seen something. Another start may take its place.
     pub(crate) fn counts(&self) -> bool {
         self.has_ended || self.verdict != Verdict::NotExercised
@@ -236,7 +236,12 @@ impl Outcome {
 }
 
 /// Sums up the starts of `count` shards that have hunted in this target.
-pub(crate) fn merge(outcomes: &[Outcome], target: &str, count: u64, placements: Vec<Placement>) -> Merged {
+pub(crate) fn merge(
+    outcomes: &[ShardOutcome],
+    target: &str,
+    count: u64,
+    placements: Vec<Placement>,
+) -> Merged {
     let starts = outcomes.iter().map(|it| Start {
         shard: it.shard,
         is_complete: it.has_ended,
@@ -246,7 +251,7 @@ pub(crate) fn merge(outcomes: &[Outcome], target: &str, count: u64, placements: 
 }
 
 /// The worst of `count` shards. A violation may have ended the others, so it outranks their failures.
-pub(crate) fn judge(outcomes: &[Outcome], count: u64, merged: &Merged) -> (Verdict, String) {
+pub(crate) fn judge(outcomes: &[ShardOutcome], count: u64, merged: &Merged) -> (Verdict, String) {
     let failed = outcomes
         .iter()
         .filter(|it| it.counts() && it.verdict != Verdict::Valid);
@@ -318,7 +323,7 @@ mod tests {
             ),
             (&[(1, Unknown, false), (2, Invalid, true)], Invalid),
         ] {
-            let outcome = |&(shard, verdict, has_ended)| Outcome {
+            let outcome = |&(shard, verdict, has_ended)| ShardOutcome {
                 shard,
                 verdict,
                 reason: String::new(),

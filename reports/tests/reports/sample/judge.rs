@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use partita_checker::severity::{Offender, Spread, Unit};
 use partita_checker::{
-    Analysis, Anomaly, Consistency, Edge, EdgeKind, Extent, Holds, KeyResult, Level, Partial, Severity,
-    StaleReads, Step, Stuck, Verdict,
+    Analysis, Anomaly, Consistency, Edge, EdgeKind, Extent, Holds, KeyResult, Level, Partial, PartialStep,
+    Severity, StaleReads, Stuck, Verdict,
 };
 use partita_history::{Event, History, OpId, Outcome, Value};
 use partita_stored_run::{Outcomes, Rate, Summary};
@@ -21,7 +21,7 @@ pub(super) fn stale_read(events: &[Event], at: u64, key: &Value) -> Anomaly {
         history.operations().position(is).unwrap()
     };
     let [first, second, fresh, stale] = [id(CAST[0], 0), id(CAST[2], 31), id(CAST[3], 62), id(CAST[1], 104)];
-    let step = |operation, value: i64| Step {
+    let step = |operation, value: i64| PartialStep {
         operation,
         state: format!("{key} = {value}"),
     };
@@ -191,7 +191,7 @@ pub(super) fn lost_write(events: &[Event], key: &Value) -> Anomaly {
         }],
         partials: vec![Partial {
             steps: steps
-                .map(|&operation| Step {
+                .map(|&operation| PartialStep {
                     operation,
                     state: format!("{key} = {operation}"),
                 })
