@@ -173,7 +173,7 @@ impl fmt::Display for Interference {
                 write!(f, "{:.0} ms later", ms(least))?;
                 match jitter {
                     Jitter::Even(most) if most.is_zero() => Ok(()),
-                    Jitter::Even(most) => write!(f, ", and evenly up to {:.0} ms more", ms(most)),
+                    Jitter::Even(most) => write!(f, ", plus a random 0 to {:.0} ms", ms(most)),
                     Jitter::LongTailed(scale) => {
                         write!(f, ", with a long tail of {:.0} ms at the most", 5.0 * ms(scale))
                     }

@@ -84,7 +84,7 @@ pub(crate) async fn links(sandbox: &Sandbox, run_dir: &Path) {
         "n1>n2",
         9,
         &settings,
-        "1 ms later, and evenly up to 300 ms more",
+        "1 ms later, plus a random 0 to 300 ms",
     )
     .await;
     let seen = lossless_echo(fixture).await;

@@ -115,5 +115,8 @@ pub(crate) fn how_it_ended(exit: &UnexpectedExit) -> String {
         false => "",
     };
     let log = Vec::from_iter(exit.last_words.lines().map(readable)).join(" | ");
-    format!("{}{program}; its log ends: {log}", exit.exit)
+    match log.is_empty() {
+        true => format!("{}{program}; its log is empty", exit.exit),
+        false => format!("{}{program}; its log ends: {log}", exit.exit),
+    }
 }

@@ -117,7 +117,7 @@ fn check(
         }
         read_until = Instant::now();
         if is_whole {
-            let claim = "the protocol's invariants held";
+            let claim = "the server's own invariants held";
             return Ok((
                 Held::new(claim, "after each of", cluster.steps(), "step").into(),
                 None,
