@@ -19,13 +19,16 @@ macro_rules! cells {
 }
 pub(crate) use cells;
 
-/// A whole page around its `main` element. It can run no script but its own.
+/// A whole page around its `main` element. It has a script only if it has something to copy, and can run no other.
 pub(crate) fn page(title: &str, main: &Markup) -> String {
     let digest = STANDARD.encode(Sha256::digest(SCRIPT));
     let allowed = format!("script-src 'sha256-{digest}'; style-src 'unsafe-inline'; form-action 'self'");
     // Maud escapes markup, but not control characters, or those that reverse the direction of text.
     let lines = Vec::from_iter(main.0.split('\n').map(printable));
-    let body = html! { (PreEscaped(lines.join("\n"))) script { (PreEscaped(SCRIPT)) } };
+    let body = html! {
+        (PreEscaped(lines.join("\n")))
+        @if main.0.contains(r#"class="copied""#) { script { (PreEscaped(SCRIPT)) } }
+    };
     let style = [markup::STYLE, STYLE].concat();
     markup::page(&format!("Partita: {title}"), &allowed, &style, &body.0)
 }
@@ -107,7 +110,7 @@ pub(crate) mod tests {
         let Some(start) = page.find("<main") else {
             return page.to_owned();
         };
-        let main = &page[start..page.rfind("<script>").unwrap()];
+        let main = &page[start..page.rfind("</main>").unwrap() + "</main>".len()];
         let blocks = regex::Regex::new("</(tr|p|li|h[1-4]|form|header)>").unwrap();
         blocks.replace_all(main, "$0\n").into_owned()
     }
@@ -117,5 +120,6 @@ pub(crate) mod tests {
         assert_eq!(prose("`a<b>` & `c").0, "<code>a&lt;b&gt;</code> &amp; `c");
         let page = page("", &copied("a\n\u{1b}[2J\u{202e}"));
         assert!(page.contains("<pre>a\n\\u{1b}[2J\\u{202e}</pre>"), "{page}");
+        assert!(page.contains(SCRIPT), "{page}");
     }
 }
