@@ -221,6 +221,16 @@ struct FirstLine {
     cluster: Header,
 }
 
+/// An earlier release recorded an exit with a sentence that breaks off, if the node had logged nothing.
+fn with_whole_sentence(mut entry: Entry) -> Entry {
+    if let Event::Exited { how, .. } = &mut entry.event
+        && let Some(exit) = how.strip_suffix("; its log ends: ")
+    {
+        *how = format!("{exit}; its log is empty");
+    }
+    entry
+}
+
 impl NodeRecord {
     /// Of a run of an earlier release, it has only the statuses in `metrics.jsonl`, and an empty header.
     ///
@@ -291,9 +301,7 @@ impl NodeRecord {
                     return Err("its format needs a newer Partita".into());
                 }
             } else {
-                entries.push(crate::upgrade::entry(
-                    serde_json::from_slice(&line).map_err(place)?,
-                ));
+                entries.push(with_whole_sentence(serde_json::from_slice(&line).map_err(place)?));
             }
         }
         record.extend(entries);

@@ -52,7 +52,7 @@ async function inspect(path, size, viewport) {
   page.on("request", (request) => { if (request.url().split("#")[0] !== address && !request.url().startsWith("blob:")) found(`it asked for ${request.url()}`); });
   try {
     await page.goto(address);
-    // The pages of hunts and nights have no script.
+    // The pages of hunts and nights have no script that must load first.
     const isReport = basename(path) === "report.html";
     if (isReport) await page.waitForSelector("#page[data-read=true]");
     await seen(page, kind, viewport, found);

@@ -23,7 +23,6 @@ use crate::evidence::{
     Conditions, Crash, Doubt, Evidence, Extent, LoggedError, NEVER_RIGHT, Recovery, Results, Settling,
     UnpromisedKill,
 };
-use crate::node_record::{Entry, Event};
 use crate::{
     CheckKind, Coverage, Details, FINAL_READS_BEGAN, LOAD_ENDED, LoadError, LongestOutages, NOT_CONVERGED,
     NOT_RECOVERED, NOT_SETTLED, RunFile, Summary, TIME_ZERO, log_timestamps, read_json,
@@ -224,16 +223,6 @@ fn doubt(check: &Analysis) -> Option<Doubt> {
     let rest = check.reason.strip_prefix("virtual time ")?;
     let (calls, _) = rest.split_once(", and no run in real time has confirmed")?;
     Some(Doubt::UnlikeLinux(calls.into()))
-}
-
-/// An exit may be recorded with a sentence that breaks off, if the node had logged nothing.
-pub(crate) fn entry(mut entry: Entry) -> Entry {
-    if let Event::Exited { how, .. } = &mut entry.event
-        && let Some(exit) = how.strip_suffix("; its log ends: ")
-    {
-        *how = format!("{exit}; its log is empty");
-    }
-    entry
 }
 
 /// Whether shrinking has kept this run of a test case. Before there was `cause.json`, only a fact said so.
