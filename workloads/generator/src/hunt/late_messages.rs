@@ -52,14 +52,21 @@ const DELAY: Range<f64> = 0.3..1.5;
 const AWAY: Range<f64> = 2.0..2.5;
 const STEP: Range<f64> = 0.1..0.3;
 const REST: Range<f64> = 0.7..1.0;
+/// The longest time from one healing to the next. It only has to let a client connect, and an election that was measured on a busy
+/// machine can be far longer than the time after which a leader resigns.
+const STEP_MS_MAX: u64 = 300;
+/// In the first run, a change lasts for at least this part of a load. Few elections were measured by then, and a round in which no
+/// successor has written shows nothing.
+const FIRST_AWAY_ONE_IN: u64 = 3;
 /// The chance that a link is slow first, that the clients lose an isolated leader too, that it wakes before they are back, and that it
 /// hears from the others last.
 const MOSTLY: f64 = 0.8;
 /// The most that the fault `delay` takes.
 pub(super) const DELAY_MS_MAX: u64 = 5_000;
 /// Rounds begin for so many times the usual load, which makes about five. Each tries only one change and one order of healing, of
-/// some dozens.
+/// some dozens. The first run has more rounds, since even the likeliest order shows its bug in only few of them.
 const RUN_TIMES: u64 = 3;
+const FIRST_RUN_TIMES: u64 = 5;
 
 pub(super) fn from_start() -> (&'static str, Value) {
     (FROM_START.0, Value::Text(FROM_START.1.into()))
@@ -89,12 +96,23 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
             .filter(|it| it.fault.is_none_or(|it| space.may_aim(it.0))),
     );
     // A hunt has few of these runs. So the first has only the likeliest change and order, which `etcd-confirms-late-read` needs.
-    let mostly = if turn.number == 0 { 1.0 } else { MOSTLY };
-    changes.truncate(if turn.number == 0 { 1 } else { CHANGES.len() });
+    let (mostly, run_times, away_ms_min) = match turn.number {
+        0 => {
+            changes.truncate(1);
+            (1.0, FIRST_RUN_TIMES, space.load_ms / FIRST_AWAY_ONE_IN)
+        }
+        _ => (MOSTLY, RUN_TIMES, 0),
+    };
     let (mut faults, mut at_ms) = (Vec::new(), first_ms(space.load_ms));
-    while at_ms < RUN_TIMES * space.load_ms {
+    while at_ms < run_times * space.load_ms {
         let change = changes.choose_weighted(rng, |it| it.weight).ok()?;
-        faults.extend(round(rng, space, (change, mostly), turn.election_ms, &mut at_ms));
+        faults.extend(round(
+            rng,
+            space,
+            (change, mostly),
+            (turn.election_ms, away_ms_min),
+            &mut at_ms,
+        ));
     }
     Some(Schedule {
         nodes: space.clusters.first()?.0,
@@ -113,10 +131,11 @@ fn round(
     rng: &mut Random,
     space: &SearchSpace,
     (change, mostly): (&Change, f64),
-    election_ms: u64,
+    (election_ms, away_ms_min): (u64, u64),
     at_ms: &mut u64,
 ) -> Vec<PlannedFault> {
     let time = |rng: &mut Random, elections| in_elections(rng, elections, election_ms);
+    let step = |rng: &mut Random| time(rng, STEP).min(STEP_MS_MAX);
     let ((link, others), mut faults) = (change.links, Vec::new());
     if space.may_aim("delay") && rng.random_bool(mostly) {
         let delay_ms = time(rng, DELAY).clamp(1, DELAY_MS_MAX);
@@ -128,7 +147,7 @@ fn round(
     // In the order of their healing, each with its beginning. Messages are late only if they come after the change.
     let mut parts = Vec::from_iter(change.fault.map(|(fault, victim)| (fault, victim, *at_ms)));
     if change.isolates && space.may_aim("reject") && rng.random_bool(mostly) {
-        parts.push(("reject", "clients<>leader", at_ms.saturating_sub(time(rng, STEP))));
+        parts.push(("reject", "clients<>leader", at_ms.saturating_sub(step(rng))));
     }
     // Clients that come back while their node is still away might as well have stayed.
     if !rng.random_bool(mostly) {
@@ -143,14 +162,14 @@ fn round(
         };
         parts.insert(place, ("hold", others, *at_ms));
     }
-    *at_ms += time(rng, AWAY);
+    *at_ms += time(rng, AWAY).max(away_ms_min);
     for (fault, shape, from_ms) in parts {
         let settings = [from_start()].into_iter().collect();
         faults.push(PlannedFault {
             settings,
             ..planned(rng, fault, shape, from_ms..*at_ms)
         });
-        *at_ms += time(rng, STEP);
+        *at_ms += step(rng);
     }
     *at_ms += time(rng, REST);
     // The same seed picks the same follower.
