@@ -33,7 +33,7 @@ pub(crate) struct Suppression {
     pub(crate) other_triggers: BTreeSet<Trigger>,
     /// Whether it is only for violations without a proved trigger.
     pub(crate) unrepeated: bool,
-    /// Earlier versions printed this beside a trigger that was not to be relied on.
+    /// Whether its trigger is not to be relied on, and so is not compared. Only stored files have this.
     pub(crate) unsettled: bool,
     /// The user's own, such as a link to an issue.
     pub(crate) note: String,

@@ -48,10 +48,13 @@ const CHANGES: [Change; 9] = [
 /// In elections: the delay of a slow link, how long the change lasts, the time from one healing to the next, and that between rounds.
 /// All healings fit into one election, since a leader that wakes alone resigns after that. The change must outlast a slow election,
 /// and the time that clients need to find the successor and write there.
-const DELAY: Range<f64> = 0.3..1.5;
+const DELAY: Range<f64> = 0.5..1.0;
 const AWAY: Range<f64> = 2.0..2.5;
 const STEP: Range<f64> = 0.1..0.3;
 const REST: Range<f64> = 0.7..1.0;
+/// For the delay, an election counts as at most this long. A link that suddenly takes longer stalls its TCP connections, so the
+/// repeats stay with their sender, and the hold has none to deliver.
+const DELAY_ELECTION_MS_MAX: u64 = 1_000;
 /// The longest time from one healing to the next. It only has to let a client connect, and an election that was measured on a busy
 /// machine can be far longer than the time after which a leader resigns.
 const STEP_MS_MAX: u64 = 300;
@@ -61,12 +64,9 @@ const FIRST_AWAY_ONE_IN: u64 = 3;
 /// The chance that a link is slow first, that the clients lose an isolated leader too, that it wakes before they are back, and that it
 /// hears from the others last.
 const MOSTLY: f64 = 0.8;
-/// The most that the fault `delay` takes.
-pub(super) const DELAY_MS_MAX: u64 = 5_000;
 /// Rounds begin for so many times the usual load, which makes about five. Each tries only one change and one order of healing, of
-/// some dozens. The first run has more rounds, since even the likeliest order shows its bug in only few of them.
+/// some dozens.
 const RUN_TIMES: u64 = 3;
-const FIRST_RUN_TIMES: u64 = 5;
 
 pub(super) fn from_start() -> (&'static str, Value) {
     (FROM_START.0, Value::Text(FROM_START.1.into()))
@@ -96,15 +96,15 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
             .filter(|it| it.fault.is_none_or(|it| space.may_aim(it.0))),
     );
     // A hunt has few of these runs. So the first has only the likeliest change and order, which `etcd-confirms-late-read` needs.
-    let (mostly, run_times, away_ms_min) = match turn.number {
+    let (mostly, away_ms_min) = match turn.number {
         0 => {
             changes.truncate(1);
-            (1.0, FIRST_RUN_TIMES, space.load_ms / FIRST_AWAY_ONE_IN)
+            (1.0, space.load_ms / FIRST_AWAY_ONE_IN)
         }
-        _ => (MOSTLY, RUN_TIMES, 0),
+        _ => (MOSTLY, 0),
     };
     let (mut faults, mut at_ms) = (Vec::new(), first_ms(space.load_ms));
-    while at_ms < run_times * space.load_ms {
+    while at_ms < RUN_TIMES * space.load_ms {
         let change = changes.choose_weighted(rng, |it| it.weight).ok()?;
         faults.extend(round(
             rng,
@@ -138,7 +138,7 @@ fn round(
     let step = |rng: &mut Random| time(rng, STEP).min(STEP_MS_MAX);
     let ((link, others), mut faults) = (change.links, Vec::new());
     if space.may_aim("delay") && rng.random_bool(mostly) {
-        let delay_ms = time(rng, DELAY).clamp(1, DELAY_MS_MAX);
+        let delay_ms = in_elections(rng, DELAY, election_ms.min(DELAY_ELECTION_MS_MAX));
         let began_ms = *at_ms;
         *at_ms += delay_ms + rng.random_range(0..=delay_ms);
         // It must outlast the beginning of the hold, or its messages would arrive at once.

@@ -8,7 +8,7 @@ use std::ops::Range;
 use rand::RngExt;
 
 use super::fault_timing::{first_ms, in_elections};
-use super::late_messages::{DELAY_MS_MAX, delay, from_start};
+use super::late_messages::{delay, from_start};
 use super::search_space::{Schedule, SearchSpace};
 use super::turns::Turn;
 use crate::Random;
@@ -50,6 +50,8 @@ const NEXT_ANSWER: Range<f64> = 0.7..0.9;
 const REST: Range<f64> = 1.0..1.5;
 /// In elections: a delay that is too short to end a leadership.
 const DELAY: Range<f64> = 0.1..0.3;
+/// The most that the fault `delay` takes.
+const DELAY_MS_MAX: u64 = 5_000;
 /// Rounds begin for so many times the usual load.
 const RUN_TIMES: u64 = 3;
 

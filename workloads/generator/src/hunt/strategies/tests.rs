@@ -288,7 +288,7 @@ fn an_empty_node_comes_back_to_a_laggard_while_the_third_node_is_away() {
 
 #[test]
 fn messages_are_late_on_the_scale_of_an_election_and_across_every_kind_of_change() {
-    for election_ms in [300, 2_000] {
+    for (election_ms, longest_delay_ms) in [(300, 200..=300), (2_000, 700..=1_000)] {
         let earlier = EarlierRuns {
             election_ms: Some(election_ms),
             ..EarlierRuns::default()
@@ -303,7 +303,7 @@ fn messages_are_late_on_the_scale_of_an_election_and_across_every_kind_of_change
             .filter_map(|it| it.settings.whole("delay_ms"))
             .max()
             .unwrap();
-        assert!((election_ms..=2 * election_ms).contains(&longest));
+        assert!(longest_delay_ms.contains(&longest), "{longest}");
         faults.retain(|it| it.fault != "delay");
         faults.sort_by_key(|it| (it.seed, it.at_ms + it.for_ms));
         let rounds = faults.chunk_by(|one, other| one.seed == other.seed);
