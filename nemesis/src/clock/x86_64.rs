@@ -90,7 +90,7 @@ mod tests {
     use std::process::{Child, Command};
 
     use super::super::detect_support::obstacle;
-    use super::super::{CLOCKS, ClockKind, Epoch, UNIT, shows};
+    use super::super::{CLOCKS, ClockKind, Epoch, UNIT, on_own_thread, shows};
     use super::*;
 
     struct Sleeper(Child);
@@ -132,8 +132,12 @@ mod tests {
                 monotonic: Distortion::NONE,
                 at_once: true,
             };
-            let patched = patch(program.0.id().cast_signed(), &wanted);
-            assert!(matches!(patched, Ok(_) | Err(ClockError::Busy(_))), "{patched:?}");
+            let pid = program.0.id().cast_signed();
+            match on_own_thread(|| patch(pid, &wanted)) {
+                // The kernel releases the program some time after the thread has ended, and refuses another tracer until then.
+                Err(ClockError::Busy(_)) => break,
+                patched => assert!(patched.is_ok(), "{patched:?}"),
+            }
             std::thread::sleep(std::time::Duration::from_millis(1));
         }
         assert_eq!(program.0.try_wait().unwrap(), None);
