@@ -170,17 +170,25 @@ impl<'a> Statuses<'a> {
 
     pub(super) fn depositions(&self, period: &Period) -> Option<Depositions> {
         let time = period.during.start.saturating_add(AFTERMATH)..period.during.end;
-        let steps = period
-            .nodes
-            .iter()
-            .flat_map(|&node| self.of(node, &time).windows(3));
-        // A single status may mix the role of one term with the number of another.
         let is_same_reign = |a: &Status<'_>, b: &Status<'_>| leads(a) && leads(b) && a.term == b.term;
-        let ends = steps.filter(|it| is_same_reign(&it[0], &it[1]) && !is_same_reign(&it[1], &it[2]));
-        let ends = ends.map(|it| it[1].time - AFTERMATH..it[2].time);
-        let ends = Vec::from_iter(
-            ends.filter(|it| self.conditions.unstarved(it) == it.end.saturating_sub(it.start)),
-        );
+        let mut ends = Vec::new();
+        for &node in &period.nodes {
+            let reigns = Vec::from_iter(self.of(node, &time).chunk_by(is_same_reign));
+            for pair in reigns.windows(2) {
+                // A single status may mix the role of one term with the number of another.
+                let ([first, .., last], next) = (pair[0], &pair[1][0]) else {
+                    continue;
+                };
+                // Of several nodes that claim one term at once, none is a healthy leader.
+                let others = period.nodes.iter().filter(|&&it| it != node);
+                let mut meanwhile = others.flat_map(|&it| self.of(it, &(first.time..last.time)));
+                let near = last.time - AFTERMATH..next.time;
+                let is_starved = self.conditions.unstarved(&near) != near.end.saturating_sub(near.start);
+                if !is_starved && !meanwhile.any(|it| is_same_reign(it, last)) {
+                    ends.push(last.time..next.time);
+                }
+            }
+        }
         Some(Depositions {
             period: period.part(ends.iter().map(|it| it.start).min()?..ends.iter().map(|it| it.end).max()?),
             count: ends.len() as u64,

@@ -42,6 +42,8 @@ struct Case {
     cas: Option<EventType>,
     /// The leader and its term.
     reign: fn(u64) -> (usize, u64),
+    /// When all nodes claim to lead.
+    all_lead: Range<u64>,
     position: fn(usize, u64) -> u64,
 }
 
@@ -54,6 +56,7 @@ impl Case {
             asked: &[0, 1, 2],
             cas: None,
             reign: |_| (0, 1),
+            all_lead: 0..0,
             position: |_, now| now,
         }
     }
@@ -96,15 +99,24 @@ impl Case {
                 history.push(Event::Op(event)).unwrap();
             }
             let (leader, term) = (self.reign)(now);
-            metrics.extend((0..3).map(|node| Metric {
-                time: now * MS,
-                node: nodes[node].clone(),
-                up: true,
-                role: Some(if node == leader { "leader" } else { "follower" }.into()),
-                term: Some(term),
-                leader: Some(nodes[leader].clone()),
-                applied: Some((self.position)(node, now)),
-                ..Metric::default()
+            metrics.extend((0..3).map(|node| {
+                Metric {
+                    time: now * MS,
+                    node: nodes[node].clone(),
+                    up: true,
+                    role: Some(
+                        if node == leader || self.all_lead.contains(&now) {
+                            "leader"
+                        } else {
+                            "follower"
+                        }
+                        .into(),
+                    ),
+                    term: Some(term),
+                    leader: Some(nodes[leader].clone()),
+                    applied: Some((self.position)(node, now)),
+                    ..Metric::default()
+                }
             }));
         }
         let conditions = Conditions {
@@ -272,6 +284,21 @@ fn a_flaky_node_may_lose_its_own_office_but_not_that_of_others() {
     );
     assert_eq!(flaky(|now| (2, now / 2_000)).violations(), []);
     assert_eq!(flaky(|now| (0, now / 7_000)).violations(), []);
+}
+
+#[test]
+fn depositions_are_timed_from_the_first_and_leave_out_rivals_for_one_term() {
+    let depositions = |all_lead| {
+        let case = Case {
+            reign: |now| (0, now / 4_000),
+            all_lead,
+            ..Case::well()
+        };
+        let found = case.measure().depositions;
+        found.map(|it| (it.count, it.period.during))
+    };
+    assert_eq!(depositions(0..0), Some((4, ms(3_900..16_000))));
+    assert_eq!(depositions(0..12_000), Some((1, ms(15_900..16_000))));
 }
 
 #[test]
