@@ -185,7 +185,7 @@ function caption(anomaly, strips) {
   const parts = [anomaly.timed ? "The time axis is stretched." : "The history has no times; events are shown in order."];
   const context = anomaly.operations.filter((operation) => operation.part === "context").length;
   if (anomaly.core_left_out > 0) parts.push(`${counted(anomaly.core_left_out, "more operation")} of the counterexample ${anomaly.core_left_out === 1 ? "is" : "are"} not drawn.`);
-  if (context > 0) parts.push(`Grey: ${counted(context, "other operation")} on the same ${anomaly.seen ? "keys" : "key"}${anomaly.left_out > 0 ? `, ${whole(anomaly.left_out)} more not drawn` : ""}.`);
+  if (context > 0) parts.push(`Grey: other operations on the same ${anomaly.seen ? "keys" : "key"}${anomaly.left_out > 0 ? `, of which the page leaves out ${whole(anomaly.left_out)}` : ""}.`);
   parts.push(anomaly.seen ? "Red: the transactions whose results show the anomaly." : "Red: the operation that revealed the violation.");
   if (anomaly.timed && strips && strips.length > 0) parts.push("Diamond: the node answered.");
   if (anomaly.faults.some((fault) => fault.certain > fault.from || fault.gone > fault.to)) parts.push("A fault began or ended somewhere in its dotted part.");

@@ -4,7 +4,7 @@ import { shared } from "./selection.mjs";
 
 /**
  * @typedef {{
- *   check: string, title: string, moment: number | null, follows: boolean, is_main: boolean, headline: string, detail: string | null,
+ *   check: string, title: string, moment: number | null, may_be_later: boolean, follows: boolean, is_main: boolean, headline: string, detail: string | null,
  *   quote: string | null, quote_title: string | null, anomaly: number | null, invariant: string | null,
  * }} Finding
  */
@@ -57,7 +57,7 @@ export function chooseFinding(page, finding) {
 export function bannerView(page) {
   const headline = make("p", { id: "headline", class: "reason" });
   const buttons = page.findings.map((it) => make("button", { type: "button", click: () => chooseFinding(page, it) },
-    make("span", { class: "when" }, it.moment === null ? "" : `${clock(it.moment)} s`), make("span", { title: it.follows ? `${it.title}, which may follow from an earlier one` : it.title }, it.follows && "↳ ", it.title)));
+    make("span", { class: "when" }, it.moment === null ? "" : `${it.may_be_later ? "≥" : ""}${clock(it.moment)} s`), make("span", { title: it.follows ? `${it.title}, which may follow from an earlier one` : it.title }, it.follows && "↳ ", it.title)));
   shared.on("finding", (/** @type {Finding | undefined} */ finding) => {
     headline.replaceChildren(make("span", {}, prose(finding?.headline ?? page.headline)));
     buttons.forEach((it, at) => it.setAttribute("aria-pressed", String(page.findings[at] === finding)));

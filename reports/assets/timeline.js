@@ -53,7 +53,7 @@ function stripFigure({ timeline: line, findings, wrong_answers: wrong }, width, 
   let next = 4;
   const [marks, faults, outage, nodes] = [findings.length > 0 ? ROW : 0, rows.length * ROW, outages.length > 0 ? ROW : 0, line.nodes.length * STRIP]
     .map((height) => (next += height) - height);
-  const names = ["violations", "no success", ...line.nodes.map((strip) => strip.node)];
+  const names = ["violations", outageLane(line), ...line.nodes.map((strip) => strip.node)];
   const view = timeFigure(line, wholeRun(line), { width, top: 2, bottom: Math.max(next, 20) + 2, names, tell, label: "The whole run: violations, faults, and the role of each node" });
   rows.forEach((row, i) => drawFaultRow(view, row, i === 0 ? "faults" : "", faults + i * ROW));
   if (outages.length > 0) drawOutages(view, outages, outage);
@@ -301,10 +301,14 @@ function roleShape(node, stretch, x1, x2, top, height, marks = []) {
   return group;
 }
 
+function outageLane(line) {
+  return line.outage ? "longest outage" : "no success";
+}
+
 function drawOutages(view, outages, top) {
   const { svg, line, x, left, inside } = view;
   const tip = line.outage ? "the longest outage of a healthy majority" : "no operation succeeded";
-  svg.append(draw("text", { x: left - 8, y: top + 13, "font-size": 12, "text-anchor": "end" }, line.outage ? "outage" : "no success"));
+  svg.append(draw("text", { x: left - 8, y: top + 13, "font-size": 12, "text-anchor": "end" }, outageLane(line)));
   for (const [from, to] of outages.filter(([start, end]) => inside(start, end))) {
     const [x1, x2] = [x(from), Math.max(x(to), x(from) + 2)];
     svg.append(draw("g", {},

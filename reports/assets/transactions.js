@@ -1,7 +1,8 @@
 // Transactions: the isolation levels and what broke each, and what each transaction saw.
 
 const REASONS = {
-  "write-write": "ww: overwrote it", "write-read": "wr: read from it", "read-write": "rw: overwrote what it read",
+  "write-write": "ww: the second overwrote the first", "write-read": "wr: the second read from the first",
+  "read-write": "rw: the second changed what the first had read",
   process: "same client, later", "real-time": "began after its end",
 };
 

@@ -1,7 +1,6 @@
 //! The first sentences of a report: what happened, and how much of it.
 
 use partita_checker::{Analysis, Anomaly, Verdict};
-use partita_history::clock;
 use partita_stored_run::CRASH;
 
 use crate::cause::confidence;
@@ -43,10 +42,10 @@ impl Headline {
         };
         // These sum up all that they have found, and not all of it came at that time.
         let is_sum = crash.is_none() && ["processes", "logs", "assertions"].contains(&&*check.checker);
-        let step = run.sentence(&match first.time {
-            Some(time) if is_sum => format!("the first wrong step came at {}: {step}", clock(time, 3)),
-            Some(0) => format!("at the start, {step}"),
-            Some(time) => format!("at {}, {step}", clock(time, 3)),
+        let step = run.sentence(&match first.when() {
+            Some(when) if is_sum => format!("the first wrong step came {when}: {step}"),
+            Some(_) if first.time == Some(0) => format!("at the start, {step}"),
+            Some(when) => format!("{when}, {step}"),
             None => step.to_owned(),
         });
         // A reason of several lines is left as it is.

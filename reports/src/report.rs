@@ -65,6 +65,13 @@ impl<'a> Report<'a> {
         self.timeline.get_or_init(|| Timeline::of_run(self.run))
     }
 
+    /// Tells the roles of the nodes that are involved in an anomaly, and the faults that hit them. None if nothing is known.
+    #[doc(hidden)]
+    pub fn state_of_nodes(&self, anomaly: &Anomaly) -> Option<String> {
+        let sentences = crate::anomaly_context::evidence(self, self.timeline(), anomaly).sentences;
+        (!sentences.is_empty()).then(|| sentences.join(" "))
+    }
+
     /// The findings of one of the run's checks. Those that came with another verdict are not its own.
     #[doc(hidden)]
     pub fn findings(&self, check: &Analysis) -> Option<&Findings> {

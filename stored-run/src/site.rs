@@ -18,6 +18,12 @@ pub struct Site {
 }
 
 impl Site {
+    /// The latest possible time, if `time` is only the earliest.
+    pub fn later_bound(&self) -> Option<u64> {
+        self.until
+            .filter(|&until| self.time.is_some_and(|time| time < until))
+    }
+
     pub fn new(time: Option<u64>, nodes: impl IntoIterator<Item = impl Into<String>>) -> Site {
         let mut nodes = Vec::from_iter(nodes.into_iter().map(Into::into));
         nodes.sort();

@@ -12,6 +12,9 @@ pub struct Listed {
     pub name: String,
     /// In nanoseconds on the run's clock.
     pub time: Option<u64>,
+    /// If it lies between two readings of the clock: the second. `time` is then the first.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub until: Option<u64>,
     /// The nodes that show it.
     pub nodes: Vec<String>,
     /// The Raft groups that show it, if they have names. The first is the one that it is told of.
@@ -22,9 +25,19 @@ pub struct Listed {
 }
 
 impl Listed {
-    /// `2.490 s: stale read (n2)`
+    /// `at 2.490 s`, or `between 2.490 s and 2.590 s`.
+    pub fn when(&self) -> Option<String> {
+        let time = clock(self.time?, 3);
+        Some(match self.until.map(|it| clock(it, 3)).filter(|it| *it != time) {
+            Some(until) => format!("between {time} and {until}"),
+            None => format!("at {time}"),
+        })
+    }
+
+    /// `2.490 s: stale read (n2)`, with `≥` before a time that is only the earliest possible.
     pub fn line(&self) -> String {
-        let time = self.time.map(|it| format!("{}: ", clock(it, 3)));
+        let bound = if self.until.is_some() { "≥" } else { "" };
+        let time = self.time.map(|it| format!("{bound}{}: ", clock(it, 3)));
         printable(&(time.unwrap_or_default() + &self.title())).into_owned()
     }
 

@@ -77,7 +77,7 @@ pub(super) fn rename(analysis: &mut Analysis, history: &History) {
         if let Some(last) = server.last_read(history, anomaly.culprit) {
             anomaly.name = AnomalyKind::LostWrite.name().into();
             anomaly.story += &format!(
-                " In the end only {} served clients, with the last {} successful reads and writes, and it lacked the write {}: it was lost.",
+                " {} answered all of the last {} successful reads and writes, and still lacked the write {}, so it was lost.",
                 printable(server.node),
                 server.answers,
                 Clock::new(history).ended(history.operation(last))

@@ -17,7 +17,7 @@ const NONE_SHOWN: &str = "The final reads show no loss";
 const NO_MORE: &str = "The final reads show no further loss";
 const NOT_KNOWN: &str = "No final read shows whether anything was lost for good";
 
-const OVERWRITTEN: &str = "but they can't show that of a write which was overwritten later";
+const OVERWRITTEN: &str = "but they would miss a lost write that was overwritten later";
 
 /// What the final reads of a history show that is not linearizable.
 pub(crate) struct Losses<'h> {

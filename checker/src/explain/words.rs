@@ -99,8 +99,8 @@ impl Words<'_> {
                     Some(datum) => format!("{} {how}", self.datum(datum)),
                 }
             }
-            Claim::MoreChanges { count, .. } => {
-                format!("{} had been acknowledged since", counted(*count as u64, "more change"))
+            Claim::MoreChanges { count, before, .. } => {
+                format!("{} had been acknowledged before {}", counted(*count as u64, "later change"), self.this(*before))
             }
             Claim::Initial(datum) => format!("{} was there from the beginning", self.datum(datum)),
             Claim::NoSource { datum, by, instead } => self.no_source(datum, *by, *instead),
@@ -237,9 +237,9 @@ impl Words<'_> {
             Claim::NotSeenAgain {
                 datum,
                 change,
-                read,
                 last_seen,
                 again,
+                ..
             } => {
                 let until = again.map_or(String::new(), |again| {
                     let again = self.operation(again);
@@ -254,11 +254,10 @@ impl Words<'_> {
                 match last_seen {
                     None => format!("no operation saw {}{since}{until}", self.datum(datum)),
                     Some(seen) => format!(
-                        "{} saw {} {}, but no operation that began after {} did{until}",
+                        "{} was the last to see {}, {}{until}",
                         client_via(self.operation(*seen)),
                         self.datum(datum),
-                        self.when(*seen),
-                        self.this(*read)
+                        self.when(*seen)
                     ),
                 }
             }
@@ -452,8 +451,8 @@ impl Words<'_> {
             listed.push(format!("{} more", operations.len() - LISTED_MAX));
         }
         format!(
-            "no order of these {} operations explains what the clients saw: {}. The violation became certain {}, when \
-             this operation ended: {}: {}",
+            "no order of these {} operations explains what the clients saw: {}. No order gets past this operation, which \
+             ended {}: {}: {}",
             operations.len(),
             listed.join("; "),
             self.when(culprit),

@@ -169,7 +169,7 @@ fn data_that_was_seen_and_is_gone_is_a_lost_write() {
         let (name, _, story) = told("cas-register", &then(true, &more));
         assert_eq!(name, "lost write", "{more:?}");
         assert!(
-            story.contains("saw x = 9 at 12.415 s, but no operation that began after this read did"),
+            story.contains("was the last to see x = 9, at 12.415 s"),
             "{story}"
         );
     }

@@ -76,7 +76,7 @@ fn conclusion(index: &VersionIndex<'_>, links: &[Link], cycle: &[Edge]) -> Strin
     match cycle {
         [one, _] => {
             let [one, other] = [one.before, one.after].map(|txn| name(txn as Txn));
-            format!(" {so} {one} came both before and after {other}.")
+            format!(" {so} {one} would have to come both before and after {other}.")
         }
         _ => format!(" {so} each of them came before the next one, and the last before the first."),
     }
@@ -191,7 +191,7 @@ fn headline(index: &VersionIndex<'_>, kind: AnomalyKind, links: &[Link]) -> Stri
             format!("{a} overwrote what {b} had written, without having seen all that {second} did.")
         }
         (Cycle::G2Item, ExtraOrder::Data, ReadWrite) => {
-            format!("{a} and {b} each read what the other one changed, and neither saw the change.")
+            format!("{a} and {b} each missed a change that the other one made.")
         }
         (Cycle::G0, ExtraOrder::Data, _) => {
             format!("Dirty write: {a} and {b} overwrote each other's writes.")
@@ -213,7 +213,6 @@ pub(crate) fn as_write_skew(anomaly: &Anomaly) -> Option<Anomaly> {
         anomaly.kind == AnomalyKind::Cycle(Cycle::G2Item, ExtraOrder::Data) && both_missed && a.key != b.key;
     is_skew.then(|| Anomaly {
         kind: AnomalyKind::WriteSkew,
-        story: format!("Write skew: {}", anomaly.story),
         ..anomaly.clone()
     })
 }

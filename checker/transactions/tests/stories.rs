@@ -121,7 +121,7 @@ fn only_causal_consistency_with_sessions_makes_a_client_see_its_own_write() {
     assert_eq!(
         report.anomalies[0].story,
         "T51 (client 0) did not see what the same client had written before in T0. T51 read x = null, which T0 overwrote with 1. \
-         client 0 did T0 before T51. So T51 came both before and after T0."
+         client 0 did T0 before T51. So T51 would have to come both before and after T0."
     );
 }
 

@@ -43,6 +43,7 @@ fn described(trigger: &Trigger) -> String {
     let phrase = |one: &str, many: &str, is_meant: fn(&Need) -> bool| {
         let name = |need: &Need| match need {
             Need::Failpoint(place) if place == "*" => "at a call to the disk".into(),
+            Need::Failpoint(place) if place == "." => "at the data directory".into(),
             need => need.to_string(),
         };
         match &Vec::from_iter(trigger.iter().filter(|it| is_meant(it)).map(name))[..] {
@@ -68,7 +69,9 @@ fn described(trigger: &Trigger) -> String {
         phrase("", "", |it| *it == Need::LargeValues),
     ];
     match &Vec::from_iter(phrases.into_iter().flatten())[..] {
-        [others @ .., last] if !others.is_empty() => format!("{}, and {last}", others.join(", ")),
+        [first, last] => format!("{first}, and {last}"),
+        // The phrases have commas of their own.
+        [others @ .., last] if !others.is_empty() => format!("{}; and {last}", others.join("; ")),
         only => only.concat(),
     }
 }
@@ -156,7 +159,8 @@ impl Case {
     /// For the run of its story: a line with its time and its nodes, and one for each violation that has followed it.
     fn in_order(&self) -> Vec<String> {
         let line = |it: &Case| {
-            let time = it.site.time.map(|it| format!("{}: ", clock(it, 3)));
+            let bound = it.site.later_bound().map_or("", |_| "≥");
+            let time = it.site.time.map(|it| format!("{bound}{}: ", clock(it, 3)));
             let place = (!it.site.nodes.is_empty()).then(|| format!(" ({})", it.site.nodes.join(", ")));
             let line = format!(
                 "{}{}{}",

@@ -336,7 +336,7 @@ fn a_headline_says_what_kind_of_thing_each_need_is() {
         ("kill, at *", "the fault kill at a call to the disk"),
         (
             "form.delete, a=1, b=2, large values",
-            "the template form.delete, the settings a=1 and b=2, and large values",
+            "the template form.delete; the settings a=1 and b=2; and large values",
         ),
     ] {
         let headline = case("lost write", needed).headline();

@@ -60,7 +60,7 @@ fn the_built_in_raft_tells_its_wrong_step_first_and_then_the_harm() {
         "{told}"
     );
     assert!(
-        told.contains("before any fault, so no fault caused it") && !told.contains("not established"),
+        told.contains("before any fault, so no fault caused that one") && !told.contains("not established"),
         "{told}"
     );
     let stored = crate::folder::stored_verdict(&home.path().join("runs/latest"));

@@ -122,6 +122,14 @@ impl Context<'_> {
             Gist::ThenHit { of, before, faults } => {
                 let hits = Vec::from_iter(faults.iter().map(|fault| were(fault))).join(", and later ");
                 let (node, accepted) = (self.node(*of), self.accepted(*of));
+                let others = match faults[..] {
+                    [only] => Vec::from_iter(only.value.nodes.iter().filter(|it| *it != node).cloned()),
+                    _ => Vec::new(),
+                };
+                let hits = match others.is_empty() {
+                    true => hits,
+                    false => format!("{hits}, together with {}", names(&others)),
+                };
                 match before {
                     Some(before) => format!(
                         "{node} was {}, later {accepted}, and was then {hits}",
@@ -172,7 +180,7 @@ impl Context<'_> {
                 moment(known.last),
                 title(&known.said)
             ),
-            (true, false, _) => format!("was {}", title(&known.said)),
+            (true, false, _) => format!("was {} at that time", title(&known.said)),
             (true, true, None) => format!("considered itself {}", title(&known.said)),
             (true, true, Some(_)) => format!("still considered itself {}", title(&known.said)),
         });
@@ -281,7 +289,7 @@ pub(super) fn cut_off(cut: &CutOff<'_>, now: u64) -> String {
                 part.peers.join(", ")
             };
             format!(
-                "was just being cut off from {peers}, at some time between {} and {}",
+                "was just being cut off from {peers} (at some time between {} and {})",
                 moment(began),
                 moment(complete)
             )

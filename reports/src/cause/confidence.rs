@@ -1,8 +1,8 @@
 //! Says what the cause of a violation is, and how far that is established.
 
 use partita_checker::Verdict;
+use partita_history::FaultEvent;
 use partita_history::ordered_map::RESTART;
-use partita_history::{FaultEvent, clock};
 use partita_stored_run::SHRUNK_PLAN;
 use partita_stored_run::history_queries::injected;
 
@@ -46,11 +46,8 @@ pub(crate) fn cause_confidence(run: &Report<'_>) -> Option<String> {
     if run.verdict() != Verdict::Invalid || is_sql {
         return None;
     }
-    if let Some(first) = run.before_all_faults() {
-        let time = clock(first.time.unwrap_or_default(), 3);
-        return Some(format!(
-            "The first violation came at {time}, before any fault, so no fault caused it."
-        ));
+    if run.before_all_faults().is_some() {
+        return Some("The first violation came before any fault, so no fault caused that one.".into());
     }
     let gist = run
         .main_anomaly()
@@ -105,7 +102,7 @@ fn proof(run: &Report<'_>) -> Option<String> {
             "The cause is not established: this run is shrunk, but has no passing run to compare with. `partita shrink` tries again."
         }
         (true, None) if run.first_step().is_some() => {
-            "`partita shrink` finds out which faults of this run lead to that step."
+            "`partita shrink` finds out which faults of this run lead to the first violation."
         }
         (true, None) => {
             "The cause is not established. `partita shrink` finds out which faults of this run matter."

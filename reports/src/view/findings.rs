@@ -27,6 +27,8 @@ pub(super) struct Finding {
     title: String,
     /// In seconds.
     moment: Option<f64>,
+    /// Whether the moment is only the earliest possible.
+    may_be_later: bool,
     /// Whether an earlier one can have caused it.
     follows: bool,
     /// Whether the page opens on it. It then has the run's headline.
@@ -132,6 +134,7 @@ fn of_nodes(run: &Report<'_>) -> Vec<Finding> {
             check: check.checker.clone(),
             title: display::capitalized(&display::clip(&listed.title(), display::WHY_CHARS_MAX)),
             moment: listed.time.map(seconds),
+            may_be_later: listed.until.is_some(),
             follows: listed.follows.is_some(),
             headline: text,
             quote,
@@ -210,6 +213,7 @@ fn listed(run: &Report<'_>, check: &Analysis) -> Vec<Listed> {
         time: marks
             .find(|it| it.kind == MarkKind::Violation)
             .map(|it| it.time_us * 1_000),
+        until: None,
         nodes: Vec::new(),
         groups: Vec::new(),
         follows: None,

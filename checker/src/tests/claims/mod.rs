@@ -220,7 +220,7 @@ fn a_sighting_before_the_read_does_not_show_that_nothing_was_lost() {
     assert_eq!(
         anomaly.story,
         "At 7.010 s client 2 was told that 2 was not in the list. But the append of 2 had been acknowledged to client 0 at \
-         0.110 s, 6.89 s before this read began. Client 1 saw 2 at 0.160 s, but no operation that began after this read did."
+         0.110 s, 6.89 s before this read began. Client 1 was the last to see 2, at 0.160 s."
     );
     assert_eq!(verify_all(&history, model, &options, (&anomaly, &story)), Ok(()));
     story.claims.push(Claim::SeenAfter {

@@ -334,7 +334,7 @@ fn a_history_that_is_not_linearizable_says_whether_anything_was_lost() {
             "register",
             "n1 write 1; n1 write 2; n2 read - 1; pause; n2 read - 2",
             "stale read",
-            "The final reads show no loss, but they can't show",
+            "The final reads show no loss, but they would miss",
         ),
     ] {
         let history = history(text);

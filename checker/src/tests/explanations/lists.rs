@@ -65,7 +65,10 @@ fn lists() {
         ]
         .concat(),
     );
-    assert!(told.contains("Client 4 (via n4) saw 9 at 0.520 s"), "{told}");
+    assert!(
+        told.contains("Client 4 (via n4) was the last to see 9, at 0.520 s"),
+        "{told}"
+    );
 }
 
 /// What most runs that find something show, and what a proof by trying every order can not reach.

@@ -57,10 +57,6 @@ fn forbids(level: Level, cycle: &[Edge]) -> bool {
 }
 
 fn describes_write_skew(anomaly: &Anomaly) -> bool {
-    let phrases = [
-        "Write skew",
-        "as in write skew",
-        "each read what the other one changed",
-    ];
+    let phrases = ["as in write skew", "each missed a change"];
     phrases.iter().any(|phrase| anomaly.story.contains(phrase))
 }

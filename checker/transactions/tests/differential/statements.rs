@@ -173,7 +173,6 @@ impl Facts<'_> {
     }
 
     fn is_true(&self, text: &str) -> bool {
-        let text = text.strip_prefix("Write skew: ").unwrap_or(text);
         let is_gloss = |kind: AnomalyKind| kind.gloss().strip_suffix('.') == Some(text);
         // The oracle is asked about these.
         let is_claim_of_all = is_gloss(self.anomaly.kind)
@@ -221,16 +220,13 @@ impl Facts<'_> {
                 "_ overwrote what _ had written, without having seen all that _ did",
             ) {
                 b == c && both(a, b, ReadWrite, WriteWrite) && !self.had_ended(a, b) && !is_conditional
-            } else if let Some([a, b]) = parts(
-                text,
-                "_ and _ each read what the other one changed, and neither saw the change",
-            ) {
+            } else if let Some([a, b]) = parts(text, "_ and _ each missed a change that the other one made") {
                 both(a, b, ReadWrite, ReadWrite)
             } else if let Some([a, b]) = parts(text, "Dirty write: _ and _ overwrote each other's writes") {
                 both(a, b, WriteWrite, WriteWrite)
             } else if let Some([a, b]) = parts(text, "_ and _ each depend on what the other one wrote") {
                 either(a, b) && either(b, a)
-            } else if let Some([a, b]) = parts(text, "So _ came both before and after _") {
+            } else if let Some([a, b]) = parts(text, "So _ would have to come both before and after _") {
                 is_certain && cycle.len() == 2 && (cycle[0].before, cycle[0].after) == (id(a), id(b))
             } else if let Some([count]) = parts(
                 text,

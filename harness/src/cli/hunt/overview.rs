@@ -37,7 +37,12 @@ pub(super) fn of<'a>(summary: &'a HuntSummary<'_>) -> Overview<'a> {
         let strategy = String::from_iter(it.schedule.strategy.iter().map(|it| format!(", strategy {it}")));
         Some((it.run.as_deref()?, format!("A run without a violation{strategy}")))
     });
-    let version = String::from_iter(corpus.target_version.iter().map(|it| format!(" Tested: {it}.")));
+    let version = String::from_iter(
+        corpus
+            .target_version
+            .iter()
+            .map(|it| format!(" The nodes ran {it}.")),
+    );
     let overview = Overview {
         command: "hunt",
         directory: summary.directory.into(),
@@ -69,10 +74,13 @@ pub(super) fn of<'a>(summary: &'a HuntSummary<'_>) -> Overview<'a> {
         nights: &corpus.nights,
         charts: vec![
             (
-                "States of the cluster, this time".into(),
+                "States of the cluster that were seen during the load, this time".into(),
                 summary.session.reached.counts(summary.plan),
             ),
-            (in_all("Faults that took effect"), faults.into_iter().collect()),
+            (
+                in_all("Faults that took effect") + "; a run counts once for each shape",
+                faults.into_iter().collect(),
+            ),
             (in_all("Successful calls"), calls.collect()),
         ],
         gaps: unchecked(summary).chain(unexplained).collect(),

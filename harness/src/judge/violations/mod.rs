@@ -9,6 +9,7 @@ use std::path::Path;
 
 use partita_checker::{Analysis, Anomaly, Verdict};
 use partita_history::printable;
+use partita_reports::Report;
 use partita_stored_run::evidence::{Crash, Evidence, Settling};
 use partita_stored_run::{CheckKind, Listed, Site, Summary};
 
@@ -43,11 +44,22 @@ struct Stored<'a> {
     object: &'a str,
 }
 
-/// The violations of the run in this directory. If that can't be opened, signatures and times are only less exact.
+/// The violations of the run in this directory, whose stories also tell the state of the nodes. If it can't be opened, signatures and
+/// times are only less exact.
 pub(crate) fn of(run: &Path, summary: &Summary, object: &str) -> Vec<Violation> {
     let has_any = summary.checks.iter().any(|it| it.verdict == Verdict::Invalid);
     let stored = has_any.then(|| partita_stored_run::open(run).ok()).flatten();
-    in_order(&stored.map(|it| it.evidence).unwrap_or_default(), summary, object)
+    let mut all = in_order(&stored.map(|it| it.evidence).unwrap_or_default(), summary, object);
+    if all.iter().any(|it| it.anomaly.is_some())
+        && let Ok(run) = partita_stored_run::load(run)
+    {
+        let report = Report::new(&run, &[]);
+        for it in &mut all {
+            let state = it.anomaly.as_ref().and_then(|it| report.state_of_nodes(it));
+            it.story.extend(state.map(|state| format!(" {state}")));
+        }
+    }
+    all
 }
 
 /// The earliest comes first. `object` is that of the run's workload.
@@ -111,6 +123,7 @@ pub(super) fn listed(evidence: &Evidence, summary: &Summary) -> Vec<Listed> {
         check: it.checker,
         name: it.title,
         time: it.site.time,
+        until: it.site.later_bound(),
         nodes: it.site.nodes,
         groups: it.site.groups,
         follows: it.follows,

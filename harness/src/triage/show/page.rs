@@ -88,6 +88,7 @@ impl Listing<'_> {
         let (in_order, elsewhere, report) = (case.in_order(), case.elsewhere(), self.link(case));
         let is_shrunk = report != RunFile::Report.of(&case.run) || case.is_simulated && case.was_shrunk;
         html! {
+            @if is_shrunk { h4 { "In a further run, with the plan that shrinking left" } }
             p { (prose(story)) }
             @if !quoted.is_empty() {
                 // A quotation stays as it is, but the sentence that introduces it does not.
@@ -99,7 +100,7 @@ impl Listing<'_> {
             }
             @if case.has_run() {
                 p { a href={ (report.display()) "#" (case.fragment()) } {
-                    "Report of the " @if is_shrunk { "shrunk run" } @else { "run that found it" }
+                    "Report of " @if is_shrunk { "this run" } @else { "the run that found it" }
                 } }
             }
             @if !elsewhere.is_empty() {

@@ -122,7 +122,7 @@ fn a_deposed_leader_that_was_cut_off_is_reported() {
         [
             "n3 had been cut off from the majority since 12.000 s and still considered itself the leader of term 3, \
              although n1 had become the leader of term 4 by 12.200 s.",
-            "n1, which answered client 4's write at 12.402 s, was the leader of term 4.",
+            "n1, which answered client 4's write at 12.402 s, was the leader of term 4 at that time.",
         ]
     );
 }

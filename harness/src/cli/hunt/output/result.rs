@@ -4,6 +4,8 @@ use std::collections::BTreeSet;
 
 use partita_checker::Verdict;
 use partita_history::printable;
+use partita_reports::Report;
+use partita_stored_run::RunFile;
 
 use crate::cli::shrink;
 use crate::cli::terminal::{excerpt, hanging, painted};
@@ -180,6 +182,11 @@ fn violation(summary: &HuntSummary<'_>) -> Option<String> {
         .next()
         .filter(|it| !has_steps && !it.story.is_empty());
     text.extend(first.map(|it| format!("  {}\n", excerpt(&it.story))));
+    let state = first.and_then(|it| {
+        let run = partita_stored_run::load(&finding.outcome.run_dir).ok()?;
+        Report::new(&run, &[]).state_of_nodes(it)
+    });
+    text.extend(state.map(|it| format!("  {}\n", excerpt(&it))));
     text.extend(finding.case.consequences().iter().map(|it| format!("  {it}\n")));
     text += &match reproduction.runs {
         0 => "  again: there was no time to count how often the same plan fails (--shrink-time)\n".to_owned(),
@@ -194,7 +201,12 @@ fn violation(summary: &HuntSummary<'_>) -> Option<String> {
     } else {
         text += &format!("  reproduce: {}\n", summary.command());
     }
-    text += &format!("  report: {}\n", quoted_path(&reproduction.report(finding)));
+    let report = reproduction.report(finding);
+    let which = match report == RunFile::Report.of(&finding.outcome.run_dir) {
+        true => "report",
+        false => "report of another run, with that plan",
+    };
+    text += &format!("  {which}: {}\n", quoted_path(&report));
     text += &warnings(summary);
     Some(text + &format!("  look for other bugs: {}\n", summary.resume()))
 }
