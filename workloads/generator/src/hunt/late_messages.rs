@@ -52,15 +52,14 @@ const DELAY: Range<f64> = 0.5..1.0;
 const AWAY: Range<f64> = 2.0..2.5;
 const STEP: Range<f64> = 0.1..0.3;
 const REST: Range<f64> = 0.7..1.0;
-/// For the delay, an election counts as at most this long. A link that suddenly takes longer stalls its TCP connections, so the
-/// repeats stay with their sender, and the hold has none to deliver.
-const DELAY_ELECTION_MS_MAX: u64 = 1_000;
-/// The longest time from one healing to the next. It only has to let a client connect, and an election that was measured on a busy
-/// machine can be far longer than the time after which a leader resigns.
-const STEP_MS_MAX: u64 = 300;
-/// In the first run, a change lasts for at least this part of a load. Few elections were measured by then, and a round in which no
-/// successor has written shows nothing.
+/// For the delay and the healings, an election counts as at most this long. A link that suddenly takes longer stalls its TCP
+/// connections, so the repeats stay with their sender. And an election that was measured on a busy machine can be far longer than
+/// the time after which a leader resigns.
+const QUICK_ELECTION_MS_MAX: u64 = 1_000;
+/// In the first run, few elections were measured, and that measure is rough. A round shows nothing if no successor has written, or if
+/// the held connections have timed out. So a change then lasts for this part of a load, or for so many elections if that is longer.
 const FIRST_AWAY_ONE_IN: u64 = 3;
+const FIRST_AWAY: Range<f64> = 1.3..1.6;
 /// The chance that a link is slow first, that the clients lose an isolated leader too, that it wakes before they are back, and that it
 /// hears from the others last.
 const MOSTLY: f64 = 0.8;
@@ -96,21 +95,22 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
             .filter(|it| it.fault.is_none_or(|it| space.may_aim(it.0))),
     );
     // A hunt has few of these runs. So the first has only the likeliest change and order, which `etcd-confirms-late-read` needs.
-    let (mostly, away_ms_min) = match turn.number {
+    let (mostly, away, away_ms_min) = match turn.number {
         0 => {
             changes.truncate(1);
-            (1.0, space.load_ms / FIRST_AWAY_ONE_IN)
+            (1.0, FIRST_AWAY, space.load_ms / FIRST_AWAY_ONE_IN)
         }
-        _ => (MOSTLY, 0),
+        _ => (MOSTLY, AWAY, 0),
     };
     let (mut faults, mut at_ms) = (Vec::new(), first_ms(space.load_ms));
     while at_ms < RUN_TIMES * space.load_ms {
         let change = changes.choose_weighted(rng, |it| it.weight).ok()?;
+        let away_ms = in_elections(rng, away.clone(), turn.election_ms).max(away_ms_min);
         faults.extend(round(
             rng,
             space,
             (change, mostly),
-            (turn.election_ms, away_ms_min),
+            (turn.election_ms, away_ms),
             &mut at_ms,
         ));
     }
@@ -131,14 +131,14 @@ fn round(
     rng: &mut Random,
     space: &SearchSpace,
     (change, mostly): (&Change, f64),
-    (election_ms, away_ms_min): (u64, u64),
+    (election_ms, away_ms): (u64, u64),
     at_ms: &mut u64,
 ) -> Vec<PlannedFault> {
-    let time = |rng: &mut Random, elections| in_elections(rng, elections, election_ms);
-    let step = |rng: &mut Random| time(rng, STEP).min(STEP_MS_MAX);
+    let quick_election_ms = election_ms.min(QUICK_ELECTION_MS_MAX);
+    let step = |rng: &mut Random| in_elections(rng, STEP, quick_election_ms);
     let ((link, others), mut faults) = (change.links, Vec::new());
     if space.may_aim("delay") && rng.random_bool(mostly) {
-        let delay_ms = in_elections(rng, DELAY, election_ms.min(DELAY_ELECTION_MS_MAX));
+        let delay_ms = in_elections(rng, DELAY, quick_election_ms);
         let began_ms = *at_ms;
         *at_ms += delay_ms + rng.random_range(0..=delay_ms);
         // It must outlast the beginning of the hold, or its messages would arrive at once.
@@ -162,7 +162,7 @@ fn round(
         };
         parts.insert(place, ("hold", others, *at_ms));
     }
-    *at_ms += time(rng, AWAY).max(away_ms_min);
+    *at_ms += away_ms;
     for (fault, shape, from_ms) in parts {
         let settings = [from_start()].into_iter().collect();
         faults.push(PlannedFault {
@@ -171,7 +171,7 @@ fn round(
         });
         *at_ms += step(rng);
     }
-    *at_ms += time(rng, REST);
+    *at_ms += in_elections(rng, REST, election_ms);
     // The same seed picks the same follower.
     let seed = faults[0].seed;
     faults.into_iter().map(|it| PlannedFault { seed, ..it }).collect()

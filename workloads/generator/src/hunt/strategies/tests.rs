@@ -415,6 +415,22 @@ fn a_deposed_leader_keeps_its_clients_and_gets_old_answers_link_by_link() {
 }
 
 #[test]
+fn the_first_pauses_before_late_messages_do_not_grow_with_a_rough_measure_of_elections() {
+    for election_ms in [700, 2_000] {
+        let earlier = EarlierRuns {
+            election_ms: Some(election_ms),
+            ..EarlierRuns::default()
+        };
+        let space = with_holds();
+        let mut own =
+            runs(&earlier, &space, 100).filter(|it| it.strategy.as_deref() == Some("late-messages"));
+        let faults = own.nth(1).unwrap().faults;
+        let pauses = faults.iter().filter(|it| it.fault == "pause");
+        assert_eq!(BTreeSet::from_iter(pauses.map(|it| it.for_ms)), [3_333].into());
+    }
+}
+
+#[test]
 fn a_deposed_leader_first_meets_the_default_workload() {
     let mut space = with_holds();
     space.workloads = vec![(None, 1.0), (Some("lock".into()), 9.0)];
