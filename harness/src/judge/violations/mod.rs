@@ -9,7 +9,6 @@ use std::path::Path;
 
 use partita_checker::{Analysis, Anomaly, Verdict};
 use partita_history::printable;
-use partita_reports::Report;
 use partita_stored_run::evidence::{Crash, Evidence, Settling};
 use partita_stored_run::{CheckKind, Listed, Site, Summary};
 
@@ -44,22 +43,11 @@ struct Stored<'a> {
     object: &'a str,
 }
 
-/// The violations of the run in this directory, whose stories also tell the state of the nodes. If it can't be opened, signatures and
-/// times are only less exact.
+/// The violations of the run in this directory. If that can't be opened, signatures and times are only less exact.
 pub(crate) fn of(run: &Path, summary: &Summary, object: &str) -> Vec<Violation> {
     let has_any = summary.checks.iter().any(|it| it.verdict == Verdict::Invalid);
     let stored = has_any.then(|| partita_stored_run::open(run).ok()).flatten();
-    let mut all = in_order(&stored.map(|it| it.evidence).unwrap_or_default(), summary, object);
-    if all.iter().any(|it| it.anomaly.is_some())
-        && let Ok(run) = partita_stored_run::load(run)
-    {
-        let report = Report::new(&run, &[]);
-        for it in &mut all {
-            let state = it.anomaly.as_ref().and_then(|it| report.state_of_nodes(it));
-            it.story.extend(state.map(|state| format!(" {state}")));
-        }
-    }
-    all
+    in_order(&stored.map(|it| it.evidence).unwrap_or_default(), summary, object)
 }
 
 /// The earliest comes first. `object` is that of the run's workload.

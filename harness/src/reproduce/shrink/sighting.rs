@@ -66,9 +66,19 @@ pub(super) enum Nearness {
 pub(super) struct Violations(Summary, Vec<Violation>);
 
 impl Violations {
+    /// The story of each anomaly also tells the state of the nodes, as the run's report does.
     pub(super) fn read(run: &Path, plan: &Plan) -> anyhow::Result<Violations> {
         let summary = partita_stored_run::verdict(run)?;
-        let all = violations::of(run, &summary, plan.workload.object());
+        let mut all = violations::of(run, &summary, plan.workload.object());
+        if all.iter().any(|it| it.anomaly.is_some())
+            && let Ok(run) = partita_stored_run::load(run)
+        {
+            let report = partita_reports::Report::new(&run, &[]);
+            for it in &mut all {
+                let state = it.anomaly.as_ref().and_then(|it| report.state_of_nodes(it));
+                it.story.extend(state.map(|state| format!(" {state}")));
+            }
+        }
         Ok(Violations(summary, all))
     }
 
