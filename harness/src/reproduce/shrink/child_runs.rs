@@ -288,10 +288,10 @@ impl Runner for ChildRuns<'_> {
                 Ok(it.sighting(self.signature, &run, plan)?.filter(|_| is_own))
             });
             match seen {
-                Ok(Some(sighting)) => Tried::Fails(Sighting {
+                Ok(Some(sighting)) => Tried::Fails(Box::new(Sighting {
                     has_short_waits,
                     ..sighting
-                }),
+                })),
                 // It may have been only late.
                 Ok(None) if has_short_waits => Tried::Passes,
                 Ok(None) => Tried::FailsOtherwise(run),

@@ -49,7 +49,7 @@ impl<'a> Fake<'a> {
         let Tried::Fails(sighting) = (self.system)(plan, 0.0) else {
             panic!("the original does not fail");
         };
-        let mut trials = Trials::new(plan.clone(), sighting, 3, self, &|_| {});
+        let mut trials = Trials::new(plan.clone(), *sighting, 3, self, &|_| {});
         super::passes::run(&mut Search::new(&mut trials, &Signature::default(), self.known)).unwrap();
         trials.deliver(if plan.virtual_time { 1 } else { 3 })
     }
@@ -127,7 +127,10 @@ fn loss(plan: &Plan, needed: &[u64]) -> Option<Sighting> {
 }
 
 pub(super) fn fails(sighting: Option<Sighting>, is_lucky: bool) -> Tried {
-    sighting.filter(|_| is_lucky).map_or(Tried::Passes, Tried::Fails)
+    sighting
+        .filter(|_| is_lucky)
+        .map(Box::new)
+        .map_or(Tried::Passes, Tried::Fails)
 }
 
 #[test]
@@ -223,8 +226,11 @@ fn a_violation_whose_proof_needs_later_faults_is_still_shrunk() {
 
 #[test]
 fn another_violation_is_not_followed() {
-    let system =
-        |plan: &Plan, _| loss(plan, &[3, 6]).map_or(Tried::FailsOtherwise("run".into()), Tried::Fails);
+    let system = |plan: &Plan, _| {
+        loss(plan, &[3, 6])
+            .map(Box::new)
+            .map_or(Tried::FailsOtherwise("run".into()), Tried::Fails)
+    };
     let found = Fake::new(&system, 3, 1).shrink(&fourteen("raft")).unwrap();
     assert_eq!(ids(&found.plan), [3, 6]);
 }

@@ -23,7 +23,7 @@ const BROKEN_MAX: u32 = 3;
 
 /// What came of one run.
 pub(super) enum Tried {
-    Fails(Sighting),
+    Fails(Box<Sighting>),
     /// The run has another violation, in this directory.
     FailsOtherwise(PathBuf),
     Passes,
@@ -265,7 +265,7 @@ impl<'a> Trials<'a> {
                     self.totals.tally += Tally { hits: 1, runs: 1 };
                     let best = Failing {
                         plan,
-                        sighting,
+                        sighting: *sighting,
                         again: Tally::default(),
                     };
                     self.earlier.push(std::mem::replace(&mut self.best, best));
@@ -329,7 +329,7 @@ impl<'a> Trials<'a> {
                 record.tries += 1;
                 record.tally += Tally::of(&tried);
                 if let Tried::Fails(sighting) = tried {
-                    record.sighting = Some(sighting);
+                    record.sighting = Some(*sighting);
                 }
             }
         }
@@ -450,12 +450,12 @@ impl<'a> Trials<'a> {
                 if let Tried::Fails(sighting) = tried
                     && purpose == Purpose::Repeat
                 {
-                    self.best.sighting = sighting.clone();
+                    self.best.sighting = Sighting::clone(sighting);
                 }
             }
             match tried {
                 Tried::Fails(sighting) => {
-                    self.latest = Some(sighting.clone());
+                    self.latest = Some(Sighting::clone(sighting));
                 }
                 Tried::FailsOtherwise(run) => self.totals.others.push(run.clone()),
                 Tried::Broke(error) => self.totals.broken.push(error.clone()),
