@@ -56,7 +56,12 @@ pub(super) fn beside(isolation: &Isolation) -> Option<String> {
     let asked = isolation.consistency;
     let others = |levels: &[Level]| -> Vec<String> {
         let others = levels.iter().filter(|&&level| level != asked);
-        others.map(|level| level.to_string()).collect()
+        let name = |level: &Level| match level {
+            // Many databases give this name to snapshot isolation, and a pass at their level would seem to contradict itself.
+            Level::RepeatableRead => format!("{level} as Adya defines it"),
+            _ => level.to_string(),
+        };
+        others.map(name).collect()
     };
     let holds = match &others(&isolation.strongest)[..] {
         [] if isolation.strongest.is_empty() => Some("no level is known to hold".to_owned()),
@@ -117,7 +122,7 @@ mod tests {
                 &[RepeatableRead]
             ),
             "All 1204 transactions keep to read-committed; the strongest level that holds is snapshot-isolation, \
-             and the weakest that is broken is repeatable-read."
+             and the weakest that is broken is repeatable-read as Adya defines it."
         );
         assert_eq!(
             told(Verdict::Invalid, Serializable, &[ReadAtomic], &[CursorStability]),
