@@ -126,10 +126,15 @@ fn each_flaw_fails_a_hunt_in_which_another_is_suppressed() {
         // A hunt's faults are short, so only many of them tell that the leader is never replaced.
         let (length, stale) = match flaws.contains("no-failover") {
             true => ("--time-limit 4s --time-budget 60s", "stale-reads"),
-            // The node with the stale reads may be killed for a while.
+            // The node with the flaw may be killed for a while, and a lasting difference takes many checksums to tell.
+            false if flaws.contains("diverges-a-while") => {
+                ("--time-limit 30s --time-budget 1s", "stale-reads=9")
+            }
             false => ("--time-limit 12s --time-budget 1s", "stale-reads=9"),
         };
-        let flaws = &flaws.replace("stale-reads", stale);
+        let flaws = &flaws
+            .replace("stale-reads", stale)
+            .replace("diverges-a-while", "diverges-a-while=16");
         let options = format!(
             "--nodes 3 --jobs 1 --rate 50 --workload register --nemesis kill:leader --shrink-time 0s --keep-going {length}"
         );
@@ -154,10 +159,12 @@ fn each_flaw_fails_a_hunt_in_which_another_is_suppressed() {
         &Vec::from_iter(pairs.filter(is_unrelated)),
         |(flaw, (other, known))| {
             let output = hunt(&format!("{flaw}+{other}"), known);
+            let told = json(&output);
+            let (has_known, reason) = (told["groups"][0].is_object(), told["reason"].as_str().unwrap());
             assert!(
-                matches!(output.status.code(), Some(1..=3)),
-                "{flaw} beside {other}: {}",
-                json(&output)["reason"]
+                matches!(output.status.code(), Some(1..=3))
+                    && !(has_known && reason.starts_with("no violation")),
+                "{flaw} beside {other}: {reason}"
             );
         },
     );

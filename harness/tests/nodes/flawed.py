@@ -83,7 +83,8 @@ class Replica:
             status["leader"] = NAME
         if "forgets-term" in FLAWS and IS_RESTART and time.time() - BEGAN < 1.5:
             status.update(leader=None, term=1)
-        if NAME == "n3" and (self.has("diverges") or self.has("diverges-a-while", until=7)):
+        until = float(FLAWS.get("diverges-a-while") or 7)
+        if NAME == "n3" and (self.has("diverges") or self.has("diverges-a-while", until)):
             status["sum"] += 1
         if NAME == "n3" and self.has("stuck-replica"):
             self.shown = self.shown or {"position": self.position, "sum": self.sum}

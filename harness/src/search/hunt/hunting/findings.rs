@@ -126,6 +126,8 @@ impl Hunting<'_> {
             true => match outcome.left_open() {
                 Some((Verdict::Unknown, why)) => {
                     corpus.keep_unexplained(Some(run), &format!("{BESIDE_KNOWN}: {why}"));
+                    // The verdict's reason must not deny the suppressed violation.
+                    self.hunt.session.tally.known += 1;
                     Ending::Unjudged
                 }
                 Some((_, why)) => {
