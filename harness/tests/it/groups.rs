@@ -26,6 +26,8 @@ fn needs(groups: &Value, status: &str) -> Value {
         .filter(|it| it["status"] == status);
     let mut needs = Vec::from_iter(groups.map(|it| it["cases"][0]["needs"].clone()));
     needs.sort_by_key(Value::to_string);
+    // One bug can show as a lost write and as a stale read.
+    needs.dedup();
     needs.into()
 }
 
@@ -35,7 +37,10 @@ fn mark_all(home: &Path, groups: &Value) {
         .unwrap()
         .iter()
         .map(|it| it["mark"].as_str().unwrap());
-    fs::write(home.join("map.known.toml"), String::from_iter(marks)).unwrap();
+    let marks = String::from_iter(marks)
+        .replace(r#"family = "lost""#, r#"family = "lost-or-stale""#)
+        .replace(r#"family = "stale""#, r#"family = "lost-or-stale""#);
+    fs::write(home.join("map.known.toml"), marks).unwrap();
 }
 
 #[test]

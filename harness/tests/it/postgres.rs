@@ -60,7 +60,8 @@ fn repeatable_read_allows_write_skew_and_nothing_else() {
     }
     let runs = Folder::new();
     let common = ["--isolation", "repeatable-read", "--nemesis", "none"];
-    let output = transactions(1, runs.path(), &common);
+    let serializable = [&common[..], &["--consistency", "serializable"]].concat();
+    let output = transactions(1, runs.path(), &serializable);
     assert_eq!(output.status.code(), Some(1), "{}", printed(&output));
     let found = json(&output)["anomalies"].as_array().unwrap().clone();
     let is_allowed = |name: &str| {
@@ -75,8 +76,7 @@ fn repeatable_read_allows_write_skew_and_nothing_else() {
                 .all(|found| is_allowed(found["name"].as_str().unwrap())),
         "{found:#?}"
     );
-    let snapshots = [&common[..], &["--consistency", "snapshot-isolation"]].concat();
-    let output = transactions(0, runs.path(), &snapshots);
+    let output = transactions(0, runs.path(), &common);
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }
 

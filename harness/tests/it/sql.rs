@@ -147,17 +147,19 @@ fn a_hunt_prints_a_script_and_goes_past_marked_forms() {
     );
     assert_eq!(groups[1]["cases"][0]["needs"], group["cases"][0]["needs"]);
 
-    // A pass rests on no failing life that was only counted.
+    // No suppression excuses that the database ignores a rollback even with one session.
     let all = "[[known]]\nanomalies = ['dirty-read']\nobject = 'sql'\nneeds = ['form.*']\n";
     fs::write(
         home.join("definition.known.toml"),
         format!("{all}{all}unrepeated = true"),
     )
     .unwrap();
-    let passed = told(home, 0, &format!("{hunt} --time-budget 2s --min-ok 1"));
+    let ended = told(home, 3, &format!("{hunt} --time-budget 2s --min-ok 1"));
+    let groups = ended["groups"].as_array().unwrap();
+    let unexplained = ended["unexplained"][0]["reason"].as_str().unwrap();
     assert!(
-        !passed["gaps"].to_string().contains("no time to shrink"),
-        "{passed}"
+        groups.iter().all(|it| it["status"] == "known") && unexplained.contains("even with one session"),
+        "{ended}"
     );
 }
 

@@ -17,7 +17,8 @@ if sys.argv[1] == "client":
         op = json.loads(line)
         try:
             connection = http.client.HTTPConnection(os.environ["PARTITA_ADDRESS"], timeout=0.8)
-            connection.request("POST", f"/{op['f']}/{op['key']}", json.dumps(op["value"]))
+            f = "read-list" if (op["object"], op["f"]) == ("list", "read") else op["f"]
+            connection.request("POST", f"/{f}/{op['key']}", json.dumps(op["value"]))
             response = connection.getresponse()
             value = json.load(response)
             result = {"type": "ok", "value": value} if response.status == 200 else {"type": "fail", "error": value}
@@ -62,8 +63,10 @@ def perform(f, key, argument):
         fcntl.flock(locked, fcntl.LOCK_EX)
         file = Path(shared, key)
         items = json.loads(file.read_text()) if file.exists() else []
+        if f == "read-list":
+            return 200, items
         if f == "read":
-            return 200, items if key.startswith("l") else (items or [None])[-1]
+            return 200, (items or [None])[-1]
         Path(shared, "new").write_text(json.dumps(items[1:] if f == "dequeue" else [*items, argument]))
         Path(shared, "new").rename(file)
         locked.write(".")
