@@ -33,7 +33,7 @@ use crate::text::units;
 pub(crate) use toml_line_numbers::Parsers;
 
 /// The plan that runs on any machine.
-const BUILT_IN: &str = include_str!("../../../nightly.toml");
+const BUILT_IN: &str = include_str!("../../nightly.toml");
 
 /// The options of a new matrix run.
 #[derive(clap::Args)]
