@@ -215,7 +215,10 @@ fn round(model: &Model, n: i64) -> Vec<(&'static str, serde_json::Value, serde_j
             vec![done("acquire", json!(null)), done("release", json!(null))]
         }
         "fenced-lock" => vec![found("acquire", json!(n + 1)), done("release", json!(n + 1))],
-        "bank" => vec![found("read", json!({"a": n, "b": ROUNDS - n}))],
+        "bank" => vec![
+            found("read", json!({"a": n, "b": ROUNDS - n})),
+            done("transfer", json!(["b", "a", 1])),
+        ],
         "echo" => vec![done("echo", json!(n))],
         "unique-ids" => vec![found("generate", json!(n))],
         "kafka-log" => vec![

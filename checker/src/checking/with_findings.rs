@@ -153,12 +153,13 @@ impl Judged<'_> {
             findings.wrong_answers = by_key.wrong_answers(stop);
         }
         let (mut analysis, witnesses) = decision.explain(stop);
+        // The sentence about loss must know every anomaly, or it may deny one.
+        if check.wants_permanent_loss {
+            behind_invented::add(&mut analysis, check.history, check.model, check.options, stop);
+        }
         if let Some(losses) = losses {
             lost_at_the_leader::rename(&mut analysis, check.history);
             findings.permanent_loss = losses.add_to(&mut analysis, check.history);
-        }
-        if check.wants_permanent_loss {
-            behind_invented::add(&mut analysis, check.history, check.model, check.options, stop);
         }
         let findings = match check.wants_findings {
             true => check.complete(findings, &analysis),

@@ -177,8 +177,8 @@ pub(super) fn refused_without_observed(test: &LintContext<'_>) -> Option<Finding
         test.ids(|row| row.outcome() == Outcome::Fail && row.f() == "cas" && is_silent(&row.operation()));
     about(FindingKind::RefusedWithoutObserved, ids, |first, others| {
         let costs = match test.options.fail {
-            FailMeaning::Dropped => "so as it stands they prove nothing",
-            FailMeaning::Observed => "and to judge by what they did not see is NP-hard",
+            FailMeaning::Dropped => "so as it stands it proves nothing",
+            FailMeaning::Observed => "and to judge by what it did not see is NP-hard",
         };
         format!(
             "The compare-and-set by {} was refused and does not say what it saw instead, {costs}. Record the value as \

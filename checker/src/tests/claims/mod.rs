@@ -202,6 +202,24 @@ fn every_claim_is_true_and_none_contradicts_another() {
     assert_eq!(kinds.len(), KINDS, "each kind of claim is made");
 }
 
+#[test]
+fn the_verdict_does_not_deny_a_loss_that_hides_behind_an_invented_value() {
+    use partita_history::Call;
+    let swap = Value::pair(Value::Null, 12.into());
+    let history = History::from_calls([
+        Call::new(0, 0..1, "write", 10),
+        Call::new(1, 2..3, "read", ()).returned(3),
+        Call::new(2, 4..5, "cas", swap),
+        Call::new(0, 6..7, "write", 14),
+        Call::new(1, 8..9, "read", ()).returned(14),
+    ])
+    .unwrap();
+    let model = Model::by_name("cas-register").unwrap();
+    let (analysis, findings) = whole_result(&history, model, &Options::default());
+    assert!(analysis.anomalies.iter().any(Anomaly::is_loss));
+    assert_eq!(findings.permanent_loss, None, "{}", analysis.reason);
+}
+
 /// The verifier can fail: it rejects the sentence that a sighting *before* the read once led to.
 #[test]
 fn a_sighting_before_the_read_does_not_show_that_nothing_was_lost() {
