@@ -186,7 +186,7 @@ pub(super) fn counterexample(object: &Object<'_>, violation: &one_key::Violation
     if hurried.is_linearizable().is_none() {
         return Ok(());
     }
-    let (anomaly, story) = anomaly_builder::anomaly(
+    let (anomaly, _) = anomaly_builder::anomaly(
         object,
         violation,
         &minimised,
@@ -194,7 +194,7 @@ pub(super) fn counterexample(object: &Object<'_>, violation: &one_key::Violation
         UNLIMITED,
     );
     // Two operations that stand for a long counterexample are no violation without the rest. The tests of claims verify their story.
-    if story.pair.is_some() && anomaly.operations.len() < core.len() {
+    if anomaly.operations.len() == 2 && core.len() > 2 {
         return Ok(());
     }
     if !anomaly.confirmed || anomaly.partials.is_empty() || !anomaly.operations.contains(&violation.culprit) {
