@@ -82,7 +82,11 @@ fn a_mark_lets_its_bug_pass_and_not_another_with_the_same_anomaly() {
     mark_all(home, &first["groups"]);
     let known = go_on_until("known");
 
-    assert!(known["groups"][0]["count"].as_u64() > first["groups"][0]["count"].as_u64());
+    let count = |told: &Value| -> u64 {
+        let groups = told["groups"].as_array().unwrap().iter();
+        groups.map(|it| it["count"].as_u64().unwrap()).sum()
+    };
+    assert!(count(&known) > count(&first), "{known}");
 
     let both = fs::read_to_string(&target)
         .unwrap()

@@ -55,7 +55,7 @@ def perform(f, key, argument):
         return 503, "too late"
     if is_flawed and flaw == "read-only" and f in ("write", "enqueue"):
         return 503, "read-only"
-    if flaw == "lost-shard" and Path(shared, "restarted").exists() and f == "write" and key in ("r1", "r2"):
+    if flaw == "lost-shard" and Path(shared, "restarted").exists() and f == "write" and key[1:] in ("1", "2"):
         return 409, "the shard is read-only"
     if flaw == "lost-table" and Path(shared, "restarted").exists():
         return 503, "no such table"
