@@ -37,7 +37,7 @@ impl HistoryChecker for BankChecker {
 pub(super) fn find(history: &History, context: &CheckContext<'_>) -> Result<Found, InputError> {
     let specification = (MODEL.specification)(context.options);
     let mut firsts: FxHashMap<Option<&Value>, (Value, Option<OpId>)> = FxHashMap::default();
-    let mut ledger = Ledger::new(history, context.options);
+    let mut ledger = Ledger::new(history, context)?;
     let look = |of, class: OpClass| {
         if let Some((account, balance)) = class.argument.as_pair() {
             let (account, balance) = (account.clone(), balance.clone());

@@ -8,6 +8,9 @@ use partita_transactions::Level;
 use rustc_hash::FxHashMap;
 
 use super::claim::{Claim, Wrong};
+use crate::history_checker::CheckContext;
+use crate::input_error::InputError;
+use crate::interruption::Interruption;
 use crate::models::bank::{TRANSFER, balances, transfer};
 use crate::specification::Options;
 
@@ -49,11 +52,13 @@ pub(super) struct Ledger<'h> {
 }
 
 impl<'h> Ledger<'h> {
-    pub(super) fn new(history: &'h History, options: &'h Options) -> Ledger<'h> {
+    pub(super) fn new(history: &'h History, context: &CheckContext<'h>) -> Result<Ledger<'h>, InputError> {
+        let (options, interruption) = (context.options, Interruption::new(context.stop));
         let mut accounts = FxHashMap::<_, Account>::default();
         let is_strict = options.consistency == Level::StrictSerializable;
         let transfers = history.operations().filter(|it| it.f == TRANSFER);
         for it in transfers.filter(|it| it.outcome != Outcome::Fail && *it.output != Value::Bool(false)) {
+            interruption.before_operation(&it)?;
             let Some((from, to, amount)) = transfer(&it).filter(|it| it.0 != it.1) else {
                 continue;
             };
@@ -69,11 +74,11 @@ impl<'h> Ledger<'h> {
             account.begun.accumulate();
             account.acknowledged.accumulate();
         }
-        Ledger {
+        Ok(Ledger {
             history,
             options,
             accounts,
-        }
+        })
     }
 
     /// Takes the next read that has ended. One that is wrong says nothing of the others.
