@@ -96,7 +96,9 @@ pub(crate) fn note(suppressions: &[Suppression], case: &Case) -> Option<String> 
 
 /// Says which whole classes of bugs these hide, if any.
 pub(crate) fn blind_spots(suppressions: &[Suppression]) -> Option<String> {
-    let classes = BTreeSet::from_iter(suppressions.iter().filter_map(Suppression::switches_off));
+    // A misspelt suppression hides nothing.
+    let sound = suppressions.iter().filter(|it| it.flaw(|_| true).is_none());
+    let classes = BTreeSet::from_iter(sound.filter_map(Suppression::switches_off));
     (!classes.is_empty()).then(|| format!("suppressions hide {}", Vec::from_iter(classes).join("; ")))
 }
 

@@ -133,6 +133,7 @@ fn a_suppression_that_can_not_match_is_pointed_out_and_one_that_matches_all_is_r
     ] {
         let suppressions = read(&format!("[[known]]\n{field}")).unwrap();
         assert!(suppressions[0].flaw(|_| false).unwrap().contains(flaw));
+        assert_eq!(known::blind_spots(&suppressions), None);
     }
     for all in [
         "note = 'soon'",
