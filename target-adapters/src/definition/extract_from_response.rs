@@ -79,11 +79,14 @@ pub(super) fn is_count(result: &Json) -> bool {
 /// The beginning of an answer, in a line.
 pub(super) fn shown(answer: &[u8]) -> String {
     let text = String::from_utf8_lossy(&answer[..answer.len().min(SHOWN_BYTES)]);
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
+    let cut = if answer.len() > SHOWN_BYTES { CUT } else { "" };
+    text.split_whitespace().collect::<Vec<_>>().join(" ") + cut
 }
 
 /// How much of an answer is shown.
 const SHOWN_BYTES: usize = 200;
+/// Stands for the rest of a longer answer.
+pub(super) const CUT: &str = "…";
 
 /// The operation has read something, and the definition does not say how to find it in this answer.
 pub(super) fn no_result(request: Request<'_>, answer: &str) -> Completion {
