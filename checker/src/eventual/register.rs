@@ -19,7 +19,7 @@ use crate::verdict::AnomalyKind;
 const LOST: Kind = Kind {
     of: AnomalyKind::LostWrite,
     noun: "register",
-    said: "with an overwritten value in the end",
+    said: "with an overwritten value in a final read",
 };
 const NOWHERE: Kind = Kind {
     of: AnomalyKind::ReadFromNowhere,

@@ -246,6 +246,23 @@ fn tests_that_can_find_little() {
     ];
     let refused = the(FindingKind::RefusedWithoutObserved, &found("cas-register", &cas));
     assert_eq!((refused.count, &refused.operations[..]), (1, &[1][..]));
+    let busy = ["2 invoke cas [5,6]", "2 fail cas [5,6] \"error\":\"busy\""];
+    let beside_comparisons = found("cas-register", &[&cas[..], &busy].concat());
+    assert_eq!(
+        the(FindingKind::RefusedWithoutObserved, &beside_comparisons).count,
+        1
+    );
+    let alone = the(FindingKind::RefusedWithoutObserved, &found("cas-register", &busy));
+    let never_sent = found(
+        "cas-register",
+        &[busy[0], &busy[1].replace("busy", "not sent: refused")],
+    );
+    assert!(
+        never_sent
+            .iter()
+            .all(|it| it.kind != FindingKind::RefusedWithoutObserved)
+    );
+    assert!(alone.text.contains("failed (\"busy\") without"), "{alone:?}");
     let twice = [
         "0 invoke push 1",
         "1 invoke push 1",
@@ -280,8 +297,9 @@ fn of_a_large_history_rarely_used_keys_and_unknown_outcomes_are_reported() {
     let findings = found("register", &lines.iter().map(String::as_str).collect::<Vec<_>>());
     let rare = the(FindingKind::HardlyUsedKeys, &findings);
     assert!(
-        rare.text
-            .starts_with("1 of 3 keys have fewer than 10 operations that ended ok (y)"),
+        rare.text.starts_with(
+            "1 of 3 keys were changed more than once, but have fewer than 10 operations that ended ok (y)"
+        ),
         "{rare:?}"
     );
     let unknown = the(FindingKind::MostlyUnknown, &findings);

@@ -134,12 +134,17 @@ pub(super) fn hardly_used_keys(test: &LintContext<'_>) -> Option<Finding> {
         .filter_map(|(key, ids)| key.filter(|_| is_rare(ids) && !is_cold(ids)))
         .collect();
     let (count, of) = (rare.len(), keys.len());
+    let not_cold = if has_busy {
+        "were changed more than once, but "
+    } else {
+        ""
+    };
     (all >= BY_HAND_MAX && count > 0).then(|| Finding {
         kind: FindingKind::HardlyUsedKeys,
         count,
         operations: Vec::new(),
         text: format!(
-            "{count} of {of} keys have fewer than {PER_KEY_MIN} operations that ended ok ({}): violations on them \
+            "{count} of {of} keys {not_cold}have fewer than {PER_KEY_MIN} operations that ended ok ({}): violations on them \
              are unlikely to show. Use fewer keys, or more operations.",
             list_first(rare.into_iter().map(ToString::to_string), NAMED_MAX)
         ),

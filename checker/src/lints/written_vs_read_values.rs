@@ -1,6 +1,6 @@
 //! Lints that compare the written values with the values that were read.
 
-use partita_history::{OpId, Operation, Outcome, Row, Value};
+use partita_history::{Cause, OpId, Operation, Outcome, Row, Value};
 use rustc_hash::FxHashMap;
 
 use super::{Finding, FindingKind, LintContext, about};
@@ -33,6 +33,13 @@ fn seen(row: Row<'_>) -> impl Iterator<Item = KeyedValue<'_>> {
         .into_iter()
         .chain(items)
         .map(move |value| (row.key(), value))
+}
+
+/// ` ("timeout")`, or nothing if the operation has no error.
+fn quoted_error(operation: Operation<'_>) -> String {
+    operation
+        .error
+        .map_or(String::new(), |error| format!(" (\"{error}\")"))
 }
 
 pub(super) fn failed_but_seen(test: &LintContext<'_>) -> Option<Finding> {
@@ -95,9 +102,7 @@ pub(super) fn failed_but_seen(test: &LintContext<'_>) -> Option<Finding> {
     let ids = found.into_iter().map(|(writer, _)| writer).collect();
     about(FindingKind::FailedButSeen, ids, |first, others| {
         let writer = test.operation(first);
-        let error = writer
-            .error
-            .map_or(String::new(), |error| format!(" (\"{error}\")"));
+        let error = quoted_error(writer);
         format!(
             "The {} of {} by {} ended in `fail`{error}, which says that it did not happen; but {} saw the value, and \
              nobody else wrote it. Either the system does what it says it has not done, or the client says `fail` \
@@ -166,24 +171,35 @@ pub(super) fn repeated_values(test: &LintContext<'_>) -> Option<Finding> {
 }
 
 pub(super) fn refused_without_observed(test: &LintContext<'_>) -> Option<Finding> {
-    let is_silent = |operation: &Operation<'_>| {
-        operation.observed.is_none()
-            && !operation
+    let has_failed = |row: &Row<'_>| row.outcome() == Outcome::Fail && row.f() == "cas";
+    let has_compared = |operation: &Operation<'_>| {
+        operation.observed.is_some()
+            || operation
                 .error
                 .is_some_and(|error| error.starts_with(partita_history::object::OTHER_VALUE))
+    };
+    // If the client records comparisons, its other errors mean that none was made, as after a refused connection.
+    let records_comparisons = test
+        .rows()
+        .any(|row| has_failed(&row) && has_compared(&row.operation()));
+    let is_silent = |operation: &Operation<'_>| {
+        !has_compared(operation)
+            && operation.error.and_then(Cause::of) != Some(Cause::NotSent)
+            && !(records_comparisons && operation.error.is_some())
             && test.specification.classify(operation).is_ok()
     };
-    let ids =
-        test.ids(|row| row.outcome() == Outcome::Fail && row.f() == "cas" && is_silent(&row.operation()));
+    let ids = test.ids(|row| has_failed(&row) && is_silent(&row.operation()));
     about(FindingKind::RefusedWithoutObserved, ids, |first, others| {
         let costs = match test.options.fail {
-            FailMeaning::Dropped => "so as it stands it proves nothing",
+            FailMeaning::Dropped => "so it proves nothing",
             FailMeaning::Observed => "and to judge by what it did not see is NP-hard",
         };
+        let operation = test.operation(first);
         format!(
-            "The compare-and-set by {} was refused and does not say what it saw instead, {costs}. Record the value as \
-             `observed` in its completion: it is then as good as a read.{others}",
-            test.who_and_when(test.operation(first)),
+            "The compare-and-set by {} failed{} without saying what it saw, {costs}. If it met another value, record that \
+             as `observed` in its completion: it is then as good as a read.{others}",
+            test.who_and_when(operation),
+            quoted_error(operation),
         )
     })
 }
