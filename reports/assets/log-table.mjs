@@ -90,7 +90,7 @@ function nodeHead(state, change, { word, prefix }) {
   return make("th", { scope: "row" },
     make("b", {}, state.node), " ", state.trouble && [make("span", { class: "trouble" }, state.trouble), " "],
     show((it) => it.role, state.role === "leader" && "leads"), show(facts[0]),
-    make("div", {}, show(facts[1]), show(facts[2]), typeof state.said === "number" && make("span", {}, `by its status at ${clock(state.said)} s`)));
+    make("div", {}, show(facts[1]), show(facts[2]), typeof state.said === "number" && make("span", {}, `position as of ${clock(state.said)} s`)));
 }
 
 /**

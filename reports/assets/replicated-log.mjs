@@ -78,7 +78,7 @@ function statesAt({ timeline: line, replicated_log: log }, frame, moment, hasLog
 
 /** @type {(log: ReplicatedLog | undefined, frames: Frame[], isFollowed: boolean) => string} */
 function framesCaption(log, frames, isFollowed) {
-  if (!log || frames.length === 0) return log?.notes.join(" ") ?? "These are the nodes' statuses. With a trace, this picture has each entry and vote.";
+  if (!log || frames.length === 0) return log?.notes.join(" ") ?? "This is what the nodes say in their statuses and logs. With a trace, this picture has each entry and vote.";
   return [
     ...log.notes,
     `A box is a stored entry with its ${log.term_word}, or a stretch of them, and S is in the snapshot. It is dashed until the node shows it to be committed.`,

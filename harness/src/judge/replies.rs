@@ -6,18 +6,26 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 use partita_checker::{Analysis, Anomaly};
-use partita_history::{History, OpId, format, printable};
-use partita_stored_run::RunFile;
+use partita_history::{History, OpId, clock, format, printable};
+use partita_stored_run::{RunFile, missed_operation};
 
 /// So many operations of an anomaly are quoted.
 const QUOTED_MAX: usize = 3;
 
 /// The operations of an anomaly that are quoted, each with the position of its end.
 fn quoted(anomaly: &Anomaly, history: &History) -> Vec<(OpId, u32)> {
-    let others = anomaly.operations.iter().filter(|&&it| it != anomaly.culprit);
-    let others = others.skip(anomaly.operations.len().saturating_sub(QUOTED_MAX));
-    let ended = |&id: &OpId| Some((id, history.get(id)?.completed?.position));
-    Vec::from_iter(others.chain([&anomaly.culprit]).filter_map(ended))
+    let others = anomaly
+        .operations
+        .iter()
+        .copied()
+        .filter(|&it| it != anomaly.culprit);
+    // The story is about the missed operation, if there is one.
+    let others = match missed_operation::missed(history, anomaly) {
+        Some(missed) => vec![missed],
+        None => Vec::from_iter(others.skip(anomaly.operations.len().saturating_sub(QUOTED_MAX))),
+    };
+    let ended = |id: OpId| Some((id, history.get(id)?.completed?.position));
+    Vec::from_iter(others.into_iter().chain([anomaly.culprit]).filter_map(ended))
 }
 
 /// Adds them to the stories. No verdict rests on them, so a run that has none keeps its stories as they are.
@@ -39,10 +47,11 @@ pub(super) fn quote(checks: &mut [Analysis], history: &History, run: &Path) {
         let told = |(id, position)| {
             let (it, reply) = (history.get(id)?, replies.get(&position)?.as_deref()?);
             Some(format!(
-                "`{}` to the {} of client {}",
+                "`{}` to the {} that client {} began at {}",
                 printable(reply),
                 it.f,
-                it.process
+                it.process,
+                clock(it.invoked.time, 3)
             ))
         };
         let all = Vec::from_iter(quoted(anomaly, history).into_iter().filter_map(told));

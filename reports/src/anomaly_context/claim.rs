@@ -29,11 +29,15 @@ pub(super) enum Claim<'r> {
         role: Option<Known>,
         newer: Option<Newer>,
     },
+    /// The culprit's node led when the culprit began, and no longer when it ended.
+    LedAtFirst(Known),
     /// Faults of one kind hit the same nodes. Without an order, they came before the culprit ended.
     Hit {
         faults: Vec<&'r FaultEvent>,
         order: Option<Order>,
     },
+    /// So many faults hit nodes during or between the operations, besides those of the claims before this one.
+    MoreHits(usize),
     /// What a node's disk lost at the fault that the claim before this one names.
     DiskLost(&'r DiskLoss),
     /// A clock was changed, and not set right before the operations began.

@@ -78,7 +78,10 @@ impl<'r> Context<'r> {
         };
         let mut told: Vec<&FaultEvent> = self.hits().filter(|fault| !is_before(fault)).collect();
         let crash = self.crash(first);
+        // A lost write may have been read for a long time, so among equal faults the latest are the likelier cause.
+        told.reverse();
         told.sort_by_key(|fault| (Some(*fault) != crash, !is_involved(fault), !self.has_lost(fault)));
+        let untold = told.len().saturating_sub(BETWEEN_MAX);
         told.truncate(BETWEEN_MAX);
         told.extend(
             before()
@@ -104,6 +107,7 @@ impl<'r> Context<'r> {
                 _ => claims.extend(self.hit(fault, order, first)),
             }
         }
+        claims.extend((untold > 0).then_some(Claim::MoreHits(untold)));
         claims
     }
 

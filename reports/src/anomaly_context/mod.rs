@@ -133,6 +133,7 @@ impl<'r> Context<'r> {
         ];
         let first = other.unwrap_or(culprit);
         let mut claims = undelivered;
+        claims.extend(self.led_at_first(&roles));
         claims.extend(answering.into_iter().chain(other_answering).chain(isolated));
         claims.extend(self.hit_claims(first).into_iter().chain(self.clock_claims(first)));
         claims.extend(self.traffic_claims(first));
@@ -158,6 +159,17 @@ impl<'r> Context<'r> {
         let newer = role.as_ref().filter(|_| is_culprit);
         let newer = newer.and_then(|known| roles.newer_leader(node, &known.said, now + SEEN_WITHIN_NS));
         (cut.is_some() || role.is_some()).then_some(Claim::Answering { of, cut, role, newer })
+    }
+
+    /// A leader may work out its answer, and step down before it sends it. Its role in the end then hides the cause.
+    fn led_at_first(&self, roles: &Roles<'_>) -> Option<Claim<'r>> {
+        let culprit = self.operation(self.culprit);
+        let node = culprit.deadline().and(culprit.node)?;
+        let (first, last) = (
+            roles.at(node, culprit.invoked.time)?,
+            roles.at(node, ended(&culprit))?,
+        );
+        (first.sure && first.said.leads() && !last.said.leads()).then_some(Claim::LedAtFirst(first))
     }
 
     fn cut_off_gist(&self, claim: &Claim<'r>) -> Option<Gist<'r>> {

@@ -22,6 +22,14 @@ impl Context<'_> {
             Claim::Answering { of, cut, role, newer } => {
                 self.answering(*of, cut.as_ref(), role.as_ref(), newer.as_ref())
             }
+            Claim::LedAtFirst(known) => format!(
+                "When {} began, {} still considered itself {}.",
+                self.whose(self.culprit),
+                self.node(self.culprit),
+                title(&known.said)
+            ),
+            Claim::MoreHits(1) => "One more fault hit nodes in that time.".to_owned(),
+            Claim::MoreHits(count) => format!("{count} more faults hit nodes in that time."),
             Claim::Hit { faults, order } => {
                 let order = match *order {
                     Some(Order::Before(id)) => format!("Before {}, ", self.whose(id)),
@@ -181,7 +189,7 @@ impl Context<'_> {
                 title(&known.said)
             ),
             (true, false, _) => format!("was {} at that time", title(&known.said)),
-            (true, true, None) => format!("considered itself {}", title(&known.said)),
+            (true, true, None) => format!("considered itself {} when it answered", title(&known.said)),
             (true, true, Some(_)) => format!("still considered itself {}", title(&known.said)),
         });
         let newer = newer.map_or(String::new(), |Newer { node, term, since }| {
@@ -216,9 +224,12 @@ impl Context<'_> {
             Some(FaultOutcome::Confirmed) => "was",
             _ => "may have been",
         };
-        let began = format!("The fault `{}` {was} on {links} from {}", fault.f, when(fault));
+        let began = format!("The fault `{}` {was} put on {links} at {}", fault.f, when(fault));
         let Some((from, to)) = span.lifted else {
-            return format!("{began} on.");
+            return format!(
+                "{began}, and not lifted before {} ended.",
+                self.whose(self.culprit)
+            );
         };
         let at = match (moment(from), moment(to)) {
             (from, to) if from == to => format!("at {from}"),

@@ -124,7 +124,7 @@ fn a_hold_ends_before_the_answer_that_it_has_released() {
     assert_eq!(
         with(&[span("n1", &json!([{"from": "n2", "to": "n1"}]), 1_000, 3_574)])["anomalies"][0]["evidence"]
             [0],
-        "The fault `hold` was on the link from n2 to n1 from 1.010 s, and was lifted between 3.574 s and 3.575 s, during client 1's read."
+        "The fault `hold` was put on the link from n2 to n1 at 1.010 s, and was lifted between 3.574 s and 3.575 s, during client 1's read."
     );
 }
 

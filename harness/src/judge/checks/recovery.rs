@@ -31,7 +31,7 @@ pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
     }
     if run.evidence.ended() == EndReason::Violation {
         return Some(Undecided(
-            "not checked, because the run ended at its first violation".into(),
+            "not checked, because the run was stopped for a violation".into(),
         ));
     }
     let describe = |failures: &[RecoveryFailure]| {

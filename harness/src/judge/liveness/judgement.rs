@@ -184,7 +184,10 @@ impl Liveness {
                 starved.unwrap_or("outages, since no write was sent while a majority was healthy".into()),
             ),
             None => Held::new(
-                format!("no outage of a healthy majority was longer than {most}"),
+                format!(
+                    "no outage of a healthy majority was longer than {most}{}",
+                    Words(conditions).unmeasured()
+                ),
                 "over",
                 self.writes,
                 "write",
@@ -209,7 +212,7 @@ impl Liveness {
 
     fn check_leaders(&self) -> CheckOutcome {
         match self.many_depositions() {
-            Some(it) => Invalid(format!("{}. Raft keeps this promise only with pre-vote", Words(&self.conditions).depositions(it))),
+            Some(it) => Invalid(format!("{}. The promise is a stable leader, for which Raft needs pre-vote", Words(&self.conditions).depositions(it))),
             None if self.leader_statuses == 0 => Skipped(
                 "whether the leader is stable, since none was seen while a majority was healthy".into(),
             ),
@@ -232,8 +235,9 @@ impl Liveness {
                 "not measured, since no write was sent while the machine and a majority were healthy".into()
             }
             None => format!(
-                "none of {} or more while a majority was healthy{}",
+                "none of {} or more while a majority was healthy{}{}",
                 clock(outages::SHORTEST, 1),
+                Words(conditions).unmeasured(),
                 Words(conditions).starvation(&(0..conditions.until))
             ),
         };

@@ -166,6 +166,27 @@ fn an_outage_names_the_healthy_nodes_and_the_fault_and_fails_only_if_promised() 
 }
 
 #[test]
+fn a_run_without_an_outage_names_the_faults_whose_time_was_not_measured() {
+    let on_clients = Impairment {
+        fault: Some("reject".into()),
+        during: ms(OUT),
+        nodes: vec![0, 1, 2],
+        ..Impairment::default()
+    };
+    let case = Case {
+        impairments: vec![on_clients],
+        out: OUT,
+        ..Case::well()
+    };
+    let told = "none of 0.2 s or more while a majority was healthy";
+    assert_eq!(
+        case.measure().facts()[0].1,
+        format!("{told}, not counting the time that `reject` may have affected")
+    );
+    assert_eq!(Case::well().measure().facts()[0].1, told);
+}
+
+#[test]
 fn a_compare_and_set_ends_an_outage_only_if_it_stores_its_value() {
     for (end, expected) in [(EventType::Fail, &[CheckKind::Outage][..]), (EventType::Ok, &[])] {
         let case = Case {
@@ -281,6 +302,11 @@ fn a_flaky_node_may_lose_its_own_office_but_not_that_of_others() {
     assert_eq!(
         flaky(|now| (0, now / 2_000)).violations(),
         [CheckKind::StableLeader]
+    );
+    let checks = flaky(|now| (0, now / 2_000)).measure().checks();
+    assert!(
+        format!("{checks:?}").contains("hit links of n3 repeatedly"),
+        "{checks:?}"
     );
     assert_eq!(flaky(|now| (2, now / 2_000)).violations(), []);
     assert_eq!(flaky(|now| (0, now / 7_000)).violations(), []);

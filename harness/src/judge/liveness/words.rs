@@ -44,6 +44,25 @@ impl Words<'_> {
         }
     }
 
+    /// A change of members, or a fault on the clients' links, counts against all nodes, whichever it was aimed at.
+    fn counts_against_all(&self, it: &Impairment) -> bool {
+        it.links.is_empty() && it.nodes_were.is_empty() && it.nodes.len() == self.0.nodes.len()
+    }
+
+    /// A further clause, if faults have kept times from being measured in which a majority may well have been healthy.
+    pub(super) fn unmeasured(&self) -> String {
+        let load = 0..self.0.until;
+        let of_all = (self.0.impairments_during(&load)).filter(|it| self.counts_against_all(it));
+        let faults = BTreeSet::from_iter(of_all.filter_map(|it| it.fault.as_deref()));
+        match faults.is_empty() {
+            true => String::new(),
+            false => format!(
+                ", not counting the time that {} may have affected",
+                printable(&listed(faults.iter().map(|it| format!("`{it}`")).collect()))
+            ),
+        }
+    }
+
     fn impairment(&self, it: &Impairment) -> String {
         let (nodes, were) = (
             self.names(&it.nodes),
@@ -52,8 +71,7 @@ impl Words<'_> {
         let Some(fault) = &it.fault else {
             return format!("{nodes} {were} down");
         };
-        // A change of members, or a fault on the clients' links, counts against all nodes, whichever it was aimed at.
-        if it.links.is_empty() && it.nodes_were.is_empty() && it.nodes.len() == self.0.nodes.len() {
+        if self.counts_against_all(it) {
             return format!("`{fault}` may have affected any node");
         }
         let mut common =
@@ -71,7 +89,7 @@ impl Words<'_> {
     fn meanwhile(&self, time: &Range<u64>) -> String {
         let (near, mut spans) = (
             time.start.saturating_sub(AFTERMATH)..time.end,
-            Vec::<(String, Range<u64>)>::new(),
+            Vec::<(String, Range<u64>, bool)>::new(),
         );
         // That a node was down goes without saying if a fault has hit it.
         let is_hit = |node| {
@@ -86,16 +104,20 @@ impl Words<'_> {
         {
             let text = self.impairment(it);
             match spans.iter_mut().find(|it| it.0 == text) {
-                Some((_, span)) => *span = span.start.min(it.during.start)..span.end.max(it.during.end),
-                None => spans.push((text, it.during.clone())),
+                Some((_, span, has_gap)) => {
+                    *has_gap |= it.during.start > span.end;
+                    *span = span.start.min(it.during.start)..span.end.max(it.during.end);
+                }
+                None => spans.push((text, it.during.clone(), false)),
             }
         }
-        let mut faults = Vec::from_iter(spans.into_iter().map(|(text, span)| {
+        let mut faults = Vec::from_iter(spans.into_iter().map(|(text, span, has_gap)| {
+            let repeatedly = has_gap.then(|| " repeatedly".to_owned());
             let from =
                 (span.start > time.start + SECOND / 2).then(|| format!(" from {}", clock(span.start, 1)));
             let until = (span.end <= time.start.max(time.end.saturating_sub(SECOND / 2)))
                 .then(|| format!(" until {}", clock(span.end, 1)));
-            String::from_iter([text].into_iter().chain(from).chain(until))
+            String::from_iter([text].into_iter().chain(repeatedly).chain(from).chain(until))
         }));
         if faults.len() > FAULTS_MAX {
             let more = faults.split_off(FAULTS_MAX - 1).len();

@@ -121,7 +121,9 @@ fn random_run(seed: u64) -> (Run, Vec<Drawn>, OpId) {
     let lost = rng.random_range(0..count);
     for at in 0..=count {
         let begin = (1_000 * at + rng.random_range(300..600)) * MS;
-        let times = begin..begin + rng.random_range(1..400) * MS;
+        // The read may span several statuses.
+        let longest = if at < count { 400 } else { 1_200 };
+        let times = begin..begin + rng.random_range(1..longest) * MS;
         let found = (0..count)
             .filter(|item| *item != lost)
             .map(|item| Value::Int(item as i64));
@@ -248,6 +250,19 @@ impl Truth<'_> {
                         self.said(&it.node, it.since, "leader", it.term)
                             && role.as_ref().is_some_and(|own| own.said.term < it.term)
                     })
+            }
+            Claim::LedAtFirst(known) => {
+                let (node, begin, end) = self.of(self.read);
+                let led = |time| self.said(node, time - time % (500 * MS), "leader", known.said.term);
+                led(begin) && led(begin + 500 * MS) && !led(end)
+            }
+            Claim::MoreHits(count) => {
+                let is_between = |it: &&Drawn| {
+                    ["kill", "pause", "power-cut"].contains(&it.f)
+                        && it.injected.1 > self.of(self.lost).1
+                        && it.injected.1 <= self.of(self.read).2
+                };
+                self.faults.iter().filter(is_between).count() == count + 3
             }
             Claim::Hit { faults, order } => faults.iter().all(|fault| {
                 self.is_in_order(fault, order.unwrap())
@@ -376,7 +391,7 @@ fn every_claim_about_nodes_is_true_and_no_fault_is_told_twice() {
     }
     assert_eq!(
         (claim_kinds.len(), gist_kinds.len()),
-        (6, 7),
+        (8, 7),
         "all but those of undelivered elements"
     );
 }
