@@ -250,7 +250,7 @@ fn tests_that_can_find_little() {
     let beside_comparisons = found("cas-register", &[&cas[..], &busy].concat());
     assert_eq!(
         the(FindingKind::RefusedWithoutObserved, &beside_comparisons).count,
-        1
+        2
     );
     let alone = the(FindingKind::RefusedWithoutObserved, &found("cas-register", &busy));
     let never_sent = found(

@@ -1,5 +1,6 @@
 //! Lints that compare the written values with the values that were read.
 
+use partita_history::object::OTHER_VALUE;
 use partita_history::{Cause, OpId, Operation, Outcome, Row, Value};
 use rustc_hash::FxHashMap;
 
@@ -171,24 +172,15 @@ pub(super) fn repeated_values(test: &LintContext<'_>) -> Option<Finding> {
 }
 
 pub(super) fn refused_without_observed(test: &LintContext<'_>) -> Option<Finding> {
-    let has_failed = |row: &Row<'_>| row.outcome() == Outcome::Fail && row.f() == "cas";
-    let has_compared = |operation: &Operation<'_>| {
-        operation.observed.is_some()
-            || operation
-                .error
-                .is_some_and(|error| error.starts_with(partita_history::object::OTHER_VALUE))
-    };
-    // If the client records comparisons, its other errors mean that none was made, as after a refused connection.
-    let records_comparisons = test
-        .rows()
-        .any(|row| has_failed(&row) && has_compared(&row.operation()));
+    // The error may say that it met another value, or that it met none.
+    let explains = |error: &str| error.starts_with(OTHER_VALUE) || Cause::of(error) == Some(Cause::NotSent);
     let is_silent = |operation: &Operation<'_>| {
-        !has_compared(operation)
-            && operation.error.and_then(Cause::of) != Some(Cause::NotSent)
-            && !(records_comparisons && operation.error.is_some())
+        operation.observed.is_none()
+            && !operation.error.is_some_and(explains)
             && test.specification.classify(operation).is_ok()
     };
-    let ids = test.ids(|row| has_failed(&row) && is_silent(&row.operation()));
+    let ids =
+        test.ids(|row| row.outcome() == Outcome::Fail && row.f() == "cas" && is_silent(&row.operation()));
     about(FindingKind::RefusedWithoutObserved, ids, |first, others| {
         let costs = match test.options.fail {
             FailMeaning::Dropped => "so it proves nothing",
