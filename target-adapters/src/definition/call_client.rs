@@ -473,9 +473,10 @@ impl CallClient {
                     Ok(answer) => answer.described(),
                     Err(error) => error.clone().into(),
                 };
+                let mask = |text| self.target.state.life_cycle.mask(text);
                 (
-                    self.target.state.life_cycle.mask(sent.to_string()),
-                    format!("{answer} ({})", node.name),
+                    mask(sent.to_string()),
+                    format!("{} ({})", mask(answer), node.name),
                 )
             });
             let answer = answer?;

@@ -76,7 +76,7 @@ impl LifeCycle {
             .collect()
     }
 
-    /// Replaces saved values by their placeholders, as they may be secrets. Short ones are none, and would match anywhere.
+    /// Replaces saved values by their placeholders, as they may be secrets.
     pub(super) fn mask(&self, text: String) -> String {
         let secrets = self
             .saved()
