@@ -104,6 +104,7 @@ mod sql_logins;
 mod storage_engines;
 mod stored_results;
 mod stored_runs;
+mod stored_simulations;
 mod support;
 mod traces;
 mod transactions;

@@ -308,7 +308,7 @@ fn each_stored_run_and_snapshot_has_its_case() {
 pub(crate) fn earlier_runs() -> Vec<PathBuf> {
     let within = |folder: PathBuf| fs::read_dir(folder).unwrap().map(|it| it.unwrap().path());
     let mut all = Vec::from_iter(within(stored("earlier")).flat_map(within));
-    all.retain(|it| !it.ends_with("hunt.tar.gz") && !it.ends_with("matrix.tar.gz"));
+    all.retain(|it| it.is_file() && !it.ends_with("hunt.tar.gz") && !it.ends_with("matrix.tar.gz"));
     all.sort();
     all
 }
