@@ -295,7 +295,7 @@ fn host(folder: &Path, language: Language) -> Result<(), Failure> {
     let definition = write_definition(folder, &files)?;
     print(&format!(
         "{definition} names a host for the simulator. {build}This should find nothing:\n  {}\n\
-         This finds acknowledged appends that a crash has lost:\n  {}\n\
+         This finds appends that were acknowledged too early, and lost:\n  {}\n\
          Then put your library where {} says YOUR LIBRARY. What comes next: docs/cluster/simulate.md\n",
         command(&["simulate", &definition, "--seeds", "100"]),
         command(&["simulate", &definition, "--seeds", "100", "--variable", "sync=0"]),

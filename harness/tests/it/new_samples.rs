@@ -158,3 +158,31 @@ fn nothing_is_overwritten_and_a_name_that_cannot_be_used_is_reported() {
     let entries = fs::read_dir(home.path()).unwrap().count();
     assert_eq!(entries, 1, "nothing else was made");
 }
+
+#[test]
+fn the_host_sample_is_a_traced_raft_whose_only_bug_is_its_switch() {
+    if lacks_python() {
+        return;
+    }
+    let home = Folder::new();
+    let call = |code, line: &str| {
+        let mut command = partita(&Vec::from_iter(line.split(' ')));
+        let output = command.current_dir(&home).output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{line}: {}", printed(&output));
+        output
+    };
+    call(0, "new toy --from host");
+    let seeds = partita_skip::sample_size(100);
+    let passed = json(&call(0, &format!("simulate toy/toy.toml --json --seeds {seeds}")));
+    assert!(passed["counts"]["elections"].as_u64() > passed["seeds"].as_u64());
+    let not_tested = passed["not_tested"].to_string();
+    for invariant in ["one-leader", "durable-first", "commit-needs-quorum", "no trace"] {
+        assert!(!not_tested.contains(invariant), "{not_tested}");
+    }
+
+    let line = "simulate toy/toy.toml --json --seeds 4 --shrink-time 0s --variable sync=0";
+    let found = json(&call(1, line));
+    let findings = found["groups"].as_array().unwrap().iter();
+    let symptoms = Vec::from_iter(findings.map(|it| &it["cases"][0]["symptom"]));
+    assert_eq!(symptoms, ["history, lost, list"]);
+}

@@ -1,4 +1,4 @@
-//! A user's host in the simulator. Each test changes a few lines of the sample that `partita new` writes.
+//! A user's host in the simulator. Each test changes a few lines of `fixed_leader_host.py`, which runs on the sample's `host.py`.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use crate::folder::{Folder, assert_check_agrees, stored_verdict};
 use crate::formats::assert_documented;
-use crate::support::{json, lacks_python, partita, printed, processes_with, until};
+use crate::support::{json, lacks_python, mock, partita, printed, processes_with, until};
 
 const REQUEST: &str = "        if self.io.number != LEADER:\n            self.io.answer(request, \"fail\"";
 
@@ -21,7 +21,9 @@ impl Sample {
         }
         let sample = Sample(Folder::new());
         sample.exits(0, "new toy --from host");
-        sample.edit("toy.toml", "[host]", "[host]\nrecovery_limit = \"2s\"");
+        fs::copy(mock("fixed_leader_host.py"), sample.file("node.py")).unwrap();
+        let tables = "[status]\nget = \"/status\"\nleader = \"/leader\"\nfixed_leader = true\n\n[host]\nrecovery_limit = \"2s\"";
+        sample.edit("toy.toml", "[host]", tables);
         Some(sample)
     }
 
@@ -77,7 +79,7 @@ fn assert_says(output: &Output, phrase: &str) {
 }
 
 #[test]
-fn the_sample_passes_alike_on_any_number_of_jobs_and_names_what_was_not_tested() {
+fn a_correct_host_passes_alike_on_any_number_of_jobs_and_names_what_was_not_tested() {
     let Some(sample) = Sample::new() else { return };
     let [one, two] = [1, 2].map(|jobs| sample.simulate(0, &format!("--seeds 8 --jobs {jobs}")));
     assert_documented("partita simulate DEFINITION --json", &one);
