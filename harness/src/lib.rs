@@ -56,7 +56,6 @@ mod check;
 mod cli;
 #[cfg(target_os = "linux")]
 mod compare;
-mod judge;
 #[cfg(target_os = "linux")]
 mod maelstrom;
 #[cfg(target_os = "linux")]
@@ -72,13 +71,15 @@ mod reproduce;
 mod results;
 #[cfg(target_os = "linux")]
 mod run;
+#[cfg(test)]
+#[path = "../judge/src/triage/tests/sample_cases.rs"]
+mod sample_cases;
 mod script;
 mod search;
 mod serve;
 mod simulate;
 mod statistics;
 mod text;
-mod triage;
 mod verdict;
 #[cfg(target_os = "linux")]
 mod wire;
@@ -88,6 +89,7 @@ use std::process::ExitCode;
 #[cfg(target_os = "linux")]
 use fault::Fault;
 use model::Model;
+use partita_judge::{self as judge, triage};
 use partita_target::Target;
 use registry::target_and_fault_lookup;
 use workload::Workload;

@@ -29,10 +29,10 @@ use partita_stored_run::evidence::Extent;
 use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::{CheckKind, CheckResults};
 
+use crate::judge::checker_budget::CheckerBudget;
 use crate::judge::history::{self, Allowances, Checkers};
 use crate::judge::liveness::Liveness;
 use crate::judge::{self, cluster, echoes, trace_file};
-use crate::os::checker_budget::CheckerBudget;
 use crate::registry::consistency::BANK;
 use crate::text::units;
 use crate::verdict;
@@ -107,6 +107,7 @@ pub(crate) fn check<'a>(
         time,
         wants_findings,
         ends_explanation: &|_| stop(),
+        registry: crate::registry::FOR_JUDGE,
     };
     let results = match &input.run {
         Some(run) if file.is_dir() && input.has_all_checks => of_run::judge(run, history, &checkers),

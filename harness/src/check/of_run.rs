@@ -81,6 +81,7 @@ pub(crate) fn judge_as_it_was(run: &StoredRun, history: &History) -> Option<anyh
         time: checking.time,
         wants_findings: true,
         ends_explanation: &|took| took >= checking.time,
+        registry: crate::registry::FOR_JUDGE,
     };
     Some(crate::judge::judge(run, history, &checkers, |_| {}))
 }

@@ -26,6 +26,7 @@ use crate::remote::{Machines, send_results};
 use crate::reproduce::confirmation::{Confirmation, InHunt, Repeat, casts_doubt};
 use crate::reproduce::shrink::Progress as Step;
 use crate::reproduce::{exact_replay, on_ext4};
+use crate::results::listing;
 use crate::results::shards::Shard;
 use crate::results::{Overview, RESULT, markdown};
 use crate::run::cluster::program_fingerprints::Programs;
@@ -324,7 +325,7 @@ fn search(
                 .filter(|it| it.is_simulated && it.fails()),
         );
         new.iter()
-            .for_each(|it| status.line(&format!("{}: {}", it.status(), it.headline())));
+            .for_each(|it| status.line(&format!("{}: {}", it.status(), listing::headline(it))));
         let has_found = !new.is_empty();
         hunt.session.error = simulated.err().map(|error| format!("{error:#}"));
         let is_over = hunt.session.error.is_some() || has_found && !budget.keeps_going || is_interrupted();

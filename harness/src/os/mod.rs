@@ -3,10 +3,8 @@
 //! - [`files`], [`output`], [`safe_open`], [`tail`], [`tar_archive`]: files and folders.
 //! - [`own_executable`]: this program, and how it is started again.
 //! - [`runtime`], [`jobs`]: the threads that work runs on.
-//! - [`checker_budget`]: the time and the memory that a check has used.
 
 pub(crate) mod busy_machine;
-pub(crate) mod checker_budget;
 pub(crate) mod files;
 pub(crate) mod jobs;
 pub(crate) mod output;

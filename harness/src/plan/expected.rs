@@ -182,3 +182,58 @@ impl Plan {
         all.filter(|it| !it.1.is_empty() || !self.is_as_drawn()).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::plan::tests::{asked, plan};
+
+    fn expected(line: &str) -> Expected {
+        asked(line).unwrap().expected(&History::default())
+    }
+
+    #[test]
+    fn a_plan_made_by_hand_must_take_effect_as_well() {
+        let (mut unasked, mut taken_out) = (plan("kill"), plan("kill"));
+        unasked.nemesis.clear();
+        unasked.faults[1].required = true;
+        taken_out.faults.clear();
+        let ids = unasked.faults.iter().map(|it| it.id).collect();
+        let [unasked, taken_out] = [unasked, taken_out].map(|it| it.expected(&History::default()).faults);
+        assert_eq!(unasked.asked[0], ("kill".to_owned(), ids));
+        assert_eq!(Vec::from_iter(unasked.required.iter().map(|it| it.id)), [1]);
+        assert_eq!(taken_out.asked, [("kill".to_owned(), BTreeSet::new())]);
+    }
+
+    #[test]
+    fn every_kind_of_fault_in_a_set_must_take_effect() {
+        // Of all targets the one that least is left out for.
+        let all = asked("viewstamped --binary-b /tmp/b --nemesis all --time-limit 900s").unwrap();
+        assert!(all.left_out.keys().eq(["compact", "defragment", "demote"]));
+        let expected = all.expected(&History::default()).faults.asked;
+        let names = fault::Set::find("all").unwrap().faults().map(|it| it.name());
+        for name in names.filter(|name| !all.left_out.contains_key(*name)) {
+            let ids = all.faults.iter().filter(|it| it.fault == name).map(|it| it.id);
+            assert!(expected.contains(&(name.to_owned(), ids.collect())), "{name}");
+        }
+    }
+
+    #[test]
+    fn options_reach_the_judge() {
+        assert!(expected("etcd --value-size 4KiB").has_padded_values && !expected("etcd").has_padded_values);
+        assert_eq!(
+            expected("raft --nemesis kill,power-cut").faults.of_disks,
+            ["power-cut"]
+        );
+        let it = expected(
+            "maelstrom --workload broadcast --nemesis none --latency 100ms --availability total --max-msgs-per-op 30 \
+             --max-median-latency 400ms --max-stable-latency 600ms",
+        )
+        .thresholds;
+        assert_eq!((it.availability, it.max_msgs_per_op), (Some(1.0), Some(30.0)));
+        assert_eq!(
+            (it.latency_ms, it.max_median_latency_ms, it.max_stable_latency_ms),
+            (100, Some(400), Some(600))
+        );
+    }
+}

@@ -345,7 +345,7 @@ fn plainer_calls(op: &Op, has_call: &dyn Fn(&str) -> bool) -> Vec<TestCaseStep> 
 mod tests {
     use super::*;
     use crate::plan::tests::Definition;
-    use crate::triage::tests::trigger;
+    use crate::sample_cases::trigger;
 
     #[test]
     fn a_batch_gives_way_to_the_plainer_calls_that_are_allowed() {

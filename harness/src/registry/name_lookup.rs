@@ -109,7 +109,6 @@ fn with_hint(error: anyhow::Error, name: &str) -> anyhow::Error {
 }
 
 /// How the manual spells an entry of one of the [`LISTS`]. Commands take both spellings; stored files and JSON keep `name`.
-#[cfg(target_os = "linux")]
 pub(crate) fn spelling<'a>(list: &str, name: &'a str) -> &'a str {
     match (list, name) {
         ("sets", "calm") => "none",

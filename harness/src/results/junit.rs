@@ -47,7 +47,7 @@ pub(super) fn junit(it: &Overview<'_>) -> String {
             } else {
                 format!("partita.{target}")
             };
-            suite.case(&class, &case.test_name(), None, &outcome);
+            suite.case(&class, &super::listing::test_name(case), None, &outcome);
         }
     }
     for test in &it.tests {

@@ -4,6 +4,7 @@ use partita_checker::Verdict;
 use partita_history::printable;
 use partita_reports::markup::{escape_markdown, fence};
 
+use super::listing;
 use super::{Overview, PAGE};
 
 /// With these limits, the summary of a hunt fits into a comment on a pull request, which GitHub allows 65,536 characters.
@@ -32,7 +33,7 @@ pub(crate) fn markdown(it: &Overview<'_>) -> String {
             [
                 number.to_string(),
                 it.status(),
-                line(&it.headline()),
+                line(&listing::headline(it)),
                 line(&it.seen()),
             ]
         });

@@ -3,10 +3,12 @@
 //! - [`Overview`]: what both have to show. [`page`], [`markdown`] and [`junit`] show it to a browser, on the page of a CI job, and
 //!   to a CI system. [`outputs`] writes those files, and no others of the same names.
 //! - [`test`](mod@test): one test of a matrix, or one shard of a hunt, and its result. [`nights`]: the earlier results of a hunt.
+//! - [`listing`]: the findings of one target.
 //! - [`shards`]: the parts that ran on other machines, and what is known of them as a whole.
 //! - [`matrix`]: the directory of a matrix run, and its verdict.
 
 mod junit;
+pub(crate) mod listing;
 pub(crate) mod markdown;
 pub(crate) mod matrix;
 pub(crate) mod nights;
@@ -19,9 +21,10 @@ use std::path::PathBuf;
 
 use partita_checker::Verdict;
 
+use self::listing::Listing;
 use self::nights::Night;
 use self::test::TestResult;
-use crate::triage::show::{Listing, news};
+use crate::triage::words::news;
 
 pub(crate) const PAGE: &str = "index.html";
 /// The result of a matrix run or of a shard, which exists only when that is over.

@@ -19,6 +19,7 @@ use std::sync::{Mutex, OnceLock, PoisonError};
 use anyhow::{Context, bail};
 use partita_checker::Model;
 use partita_history::{Operation, Outcome, Value};
+pub(crate) use partita_judge::script::is_path;
 pub(crate) use partita_target::internal::script_modules as modules;
 use partita_workloads::Workload;
 use serde::{Deserialize, Serialize};
@@ -29,11 +30,6 @@ use self::workload::ScriptWorkload;
 
 /// The folder of a run that has the copies of its scripts.
 pub(crate) const FOLDER: &str = "scripts";
-
-/// Whether this value of `--model` or `--workload` is a path. No built-in name has a dot or a slash.
-pub(crate) fn is_path(name: &str) -> bool {
-    name.contains(['.', '/'])
-}
 
 static LOADED: Mutex<BTreeMap<PathBuf, &'static Script>> = Mutex::new(BTreeMap::new());
 

@@ -9,6 +9,7 @@ use super::trend;
 use super::url::encode;
 use crate::os::safe_open::open_directory;
 use crate::os::tar_archive;
+use crate::results::listing;
 use crate::text::html::Column::{Labeled, Long, Name, Number, Short};
 use crate::text::html::{cells, prose, table};
 use crate::text::units;
@@ -90,7 +91,7 @@ fn findings(runs: &RunIndex) -> Markup {
         let lines = html! {
             @for it in cases {
                 p {
-                    (prose(&it.headline())) " "
+                    (prose(&listing::headline(it))) " "
                     span.dim {
                         "(" (units::counted(it.count, "time")) " since " (it.first_seen)
                         @if it.known.is_some() { "; suppressed" } ")"

@@ -4,6 +4,8 @@ use anyhow::anyhow;
 use partita_checker::Verdict;
 use partita_history::printable;
 
+use super::with_causes;
+
 /// Arguments that can't be used, or input that can't be read.
 const EXIT_USAGE: u8 = 254;
 
@@ -94,15 +96,6 @@ impl Failure {
             "error": message,
         })
     }
-}
-
-/// An error and its causes on one line. Some errors quote their cause, which is not repeated then.
-pub(crate) fn with_causes(error: &anyhow::Error) -> String {
-    let causes = error.chain().skip(1).map(|cause| format!(": {cause}"));
-    causes.fold(error.to_string(), |line, cause| match line.ends_with(&cause) {
-        true => line,
-        false => line + &cause,
-    })
 }
 
 #[cfg(test)]

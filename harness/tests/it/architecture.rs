@@ -94,6 +94,19 @@ const CRATES: &[(&str, &str, &[&str])] = &[
         ],
     ),
     (
+        "partita-judge",
+        "harness/judge",
+        &[
+            "partita-checker",
+            "partita-consensus",
+            "partita-generator",
+            "partita-history",
+            "partita-stored-run",
+            "partita-target",
+            "partita-workloads",
+        ],
+    ),
+    (
         "partita-stored-run",
         "stored-run",
         &[
@@ -331,12 +344,12 @@ fn what_renders_findings_calls_no_check() {
     let folders = [
         "reports/src",
         "harness/src/maelstrom/store",
-        "harness/src/triage",
-        "harness/src/verdict",
+        "harness/judge/src/triage",
+        "harness/judge/src/verdict",
     ];
     let files = [
-        "harness/src/judge/gossip_stats.rs",
-        "harness/src/judge/checks/thresholds.rs",
+        "harness/judge/src/gossip_stats.rs",
+        "harness/judge/src/checks/thresholds.rs",
     ];
     let all = folders
         .iter()
@@ -379,8 +392,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "text statistics wire",
             "os script",
-            "registry verdict triage",
-            "judge",
+            "registry verdict",
             "plan check simulate",
             "run",
             "reproduce matrix results remote compare serve",

@@ -15,6 +15,7 @@ use crate::os::files;
 use crate::os::own_executable::command;
 use crate::plan::Plan;
 use crate::remote::Progress;
+use crate::results::listing::Listing;
 use crate::results::nights::Night;
 use crate::results::{Overview, RESULT, Row};
 use crate::search::hunt::saved_state::Corpus;
@@ -23,7 +24,6 @@ use crate::search::hunt::{replays, shards};
 use crate::text::console::json_result;
 use crate::text::units::counted;
 use crate::triage::known;
-use crate::triage::show::Listing;
 use crate::verdict::failure::usage;
 
 /// `corpus` is that of a hunt that has not begun.

@@ -14,6 +14,7 @@ use super::super::terminal::is_verbose;
 use super::units::counted;
 use crate::os::own_executable::command;
 use crate::registry::name_lookup::{is_sql, spelling};
+use crate::results::listing;
 use crate::search::hunt::Hunt;
 use crate::search::hunt::coverage::ObservationKind;
 use crate::search::hunt::hunting::RunEnd;
@@ -67,11 +68,11 @@ pub(super) fn line(corpus: &Corpus, passed: Duration, end: &RunEnd<'_>, has_repl
                 _ => (case.status(), String::new()),
             };
             let next = if *is_open { "; it is being shrunk" } else { "" };
-            format!(": {status}: {}{run}{next}", case.headline())
+            format!(": {status}: {}{run}{next}", listing::headline(case))
         }
         RunEnd::Shrunk(case) => {
             number = case.last;
-            format!(", shrunk: {}", case.headline())
+            format!(", shrunk: {}", listing::headline(case))
         }
         RunEnd::Late(reason) => format!(" can't be judged: {}", printable(reason)),
         RunEnd::Unjudged(outcome) => format!(" can't be judged: {}", printable(&outcome.reason)),

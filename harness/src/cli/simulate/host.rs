@@ -14,6 +14,7 @@ use serde_json::json;
 
 use super::arguments::Arguments;
 use crate::cli::{Failure, last_run, print, print_json, say};
+use crate::results::listing::Listing;
 use crate::run::progress::{OnInterrupt, Progress};
 use crate::search::host::search::{HostSearch, Totals};
 use crate::search::host::seed::Runner;
@@ -22,7 +23,6 @@ use crate::simulate::run_directory::RunDirectory;
 use crate::simulate::scenario_file;
 use crate::text::console::json_result;
 use crate::text::units::counted;
-use crate::triage::show::Listing;
 
 /// The default of `--shrink-time`.
 const SHRINK_TIME: Duration = Duration::from_secs(20);

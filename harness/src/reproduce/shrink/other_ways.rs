@@ -327,11 +327,11 @@ mod tests {
     use super::*;
     use crate::plan::RunRequest;
     use crate::plan::tests::Definition;
-    use crate::triage::tests::listed;
+    use crate::sample_cases::listed;
 
     #[test]
     fn another_way_to_delete_goes_with_each_way_to_fill() {
-        use crate::triage::tests::trigger;
+        use crate::sample_cases::trigger;
         let all = ["delete(), flush(), get()", "delete(), get()"]
             .map(trigger)
             .into();

@@ -13,8 +13,8 @@ use super::sighting::{Nearness, Request, Sighting, Span};
 use super::trials::{Failing, Purpose, Runner, Tally, Trials, Tried};
 use crate::plan::Plan;
 use crate::plan::tests::asked;
+use crate::sample_cases::trigger;
 use crate::triage::signature::Signature;
-use crate::triage::tests::trigger;
 use crate::triage::trigger::{Trigger, with_milder};
 
 /// What a run of a plan gives, by a random number below 1.

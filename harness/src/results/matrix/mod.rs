@@ -23,10 +23,10 @@ use partita_checker::Verdict;
 use serde::{Deserialize, Serialize};
 
 use crate::os::files;
+use crate::results::listing::Listing;
 use crate::results::shards::Merged;
 use crate::results::test::{MatrixTest, TestResult};
 use crate::results::{RESULT, outputs};
-use crate::triage::show::Listing;
 use crate::triage::{Case, known};
 
 /// The version of `night.json` and of the tests.

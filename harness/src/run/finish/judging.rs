@@ -56,6 +56,7 @@ pub(crate) async fn begin(
             time: checking.time,
             wants_findings: true,
             ends_explanation: &ends_explanation,
+            registry: crate::registry::FOR_JUDGE,
         };
         let (mut lap, mut send_verdict) = (times.lap("check"), Some(send_verdict));
         let judged = judge::judge(&stored, &checked, &checkers, |verdict| {

@@ -24,4 +24,6 @@ pub(crate) mod resources;
 pub(crate) mod sanitizers;
 pub(crate) mod seen;
 pub(crate) mod service_record;
+#[cfg(test)]
+mod signature_tests;
 pub(crate) mod traffic;

@@ -16,7 +16,7 @@ use partita_history::{EventType, OpEvent, Value};
 use partita_targets::{Relay, Remark};
 use tokio::time::{Instant, sleep};
 
-use crate::os::checker_budget::until;
+use crate::judge::checker_budget::until;
 use crate::plan::Plan;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;

@@ -13,8 +13,8 @@ use partita_targets::Request;
 use tokio::time::{Instant, sleep};
 
 use super::settling;
+use crate::judge::checker_budget::until;
 use crate::judge::late_work::Trial;
-use crate::os::checker_budget::until;
 use crate::run::clients::prefixed;
 use crate::run::cluster::setup::RunContext;
 use crate::run::cluster::startup::LiveCluster;

@@ -63,7 +63,7 @@ impl Departures {
         match self.describe() {
             Some(text) => anyhow!(
                 "{}\nUnlike Linux, {text}. A run without --virtual-time shows whether that is the cause",
-                verdict::failure::with_causes(&error).trim_end()
+                verdict::with_causes(&error).trim_end()
             ),
             None => error,
         }

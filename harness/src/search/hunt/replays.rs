@@ -15,9 +15,9 @@ use crate::os::files;
 use crate::plan::{Plan, RunRequest, variables};
 use crate::run::subprocess::FinishedRun;
 use crate::triage::Case;
-use crate::triage::show::PLANS;
 use crate::triage::signature::Signature;
 use crate::triage::trigger::with_milder_faults;
+use crate::triage::words::PLANS;
 
 /// The plans that are to be tried in this night.
 pub(super) struct Replays(Vec<Replay>);

@@ -12,6 +12,7 @@ use super::saved_state::Corpus;
 use crate::os::files;
 use crate::os::own_executable::command;
 use crate::remote::{Machines, SentFiles, Work};
+use crate::results::listing;
 use crate::results::shards::{Merged, Placement, Start};
 use crate::results::test::{Attempt, TestResult};
 use crate::results::{RESULT, outputs};
@@ -115,7 +116,7 @@ pub(crate) fn outcome(shard: u64, start: &Path) -> anyhow::Result<ShardOutcome> 
         Some(stored) => (stored.verdict, stored.reason),
         None if let Some(it) = corpus.cases.iter().find(|it| it.fails()) => (
             Verdict::Invalid,
-            format!("it was lost after it had found: {}", it.headline()),
+            format!("it was lost after it had found: {}", listing::headline(it)),
         ),
         None if corpus
             .found

@@ -130,8 +130,8 @@ impl Steering {
 mod tests {
     use super::*;
     use crate::plan::tests::asked;
-    use crate::triage::tests::case;
-    use crate::triage::tests::listed;
+    use crate::sample_cases::case;
+    use crate::sample_cases::listed;
 
     /// What a hundred runs have, after a case with these needs has come twice, and has stayed away so often.
     fn runs(trigger: &str, passes: u32) -> BTreeMap<String, u32> {

@@ -13,11 +13,12 @@ use super::saved_state::{Corpus, GapCount};
 use super::{Hunt, Session};
 use crate::os::own_executable::command;
 use crate::plan::Plan;
+use crate::results::listing::Listing;
 use crate::search::tally::{Summary, Tally};
 use crate::text::units::counted;
 use crate::triage::Case;
 use crate::triage::known::{self, Suppression};
-use crate::triage::show::{Listing, news};
+use crate::triage::words::news;
 
 /// So many findings are named in the reason.
 const NAMES_MAX: usize = 3;

@@ -9,11 +9,9 @@ pub(super) type Imports = BTreeMap<String, BTreeMap<String, String>>;
 type ModulePath<'a> = Vec<&'a str>;
 
 /// The imports of a crate, from the text of each file by its path below `src/`. Tests may use everything, and are left
-/// out. So are the deprecated aliases, which must be re-exported wherever their names used to be.
+/// out.
 pub(super) fn imports(files: &BTreeMap<String, String>) -> Imports {
-    let files = files
-        .iter()
-        .filter(|(name, _)| !name.contains("tests") && *name != "deprecated.rs");
+    let files = files.iter().filter(|(name, _)| !name.contains("tests"));
     let files: BTreeMap<&str, Vec<&str>> = files.map(|(name, text)| (name.as_str(), tokens(text))).collect();
     let mut names = Names {
         modules: files.keys().map(|name| module(name)).collect(),

@@ -8,6 +8,8 @@ use partita_stored_run::RunFile;
 use super::{imports, sources};
 use crate::support::root;
 
+const JUDGE: &str = "harness/judge/src";
+
 /// The source files in this folder, other than tests, whose code matches. Each is named without its extension.
 fn files_with(folder: &str, matches: impl Fn(&str) -> bool) -> BTreeSet<String> {
     let folder = root().join(folder);
@@ -18,10 +20,11 @@ fn files_with(folder: &str, matches: impl Fn(&str) -> bool) -> BTreeSet<String> 
     names.filter(|name| !name.contains("tests")).collect()
 }
 
+/// The files of the harness with three tokens in a row that match, and those of the judge as `judge/NAME`.
 fn harness_files_with(matches: fn(&[&str]) -> bool) -> Vec<String> {
-    let files = files_with("harness/src", |text| {
-        imports::tokens(text).windows(3).any(matches)
-    });
+    let has = |text: &str| imports::tokens(text).windows(3).any(matches);
+    let mut files = files_with("harness/src", has);
+    files.extend(files_with(JUDGE, has).iter().map(|it| format!("judge/{it}")));
     Vec::from_iter(files)
 }
 
@@ -30,7 +33,7 @@ fn only_the_judge_makes_the_verdict_of_a_run() {
     let decides = |it: &[&str]| matches!(it, ["verdict", "::", "decide" | "weigh"]);
     assert_eq!(
         harness_files_with(decides),
-        ["judge/checks/mod", "judge/mod", "simulate/run_directory"]
+        ["judge/checks/mod", "judge/lib", "simulate/run_directory"]
     );
     let judges = |it: &[&str]| matches!(it, ["judge", "::", "judge"]);
     assert_eq!(harness_files_with(judges), ["check/of_run", "run/finish/judging"]);
@@ -68,12 +71,12 @@ fn no_fact_or_reason_decides_anything() {
         "cli/run/output",
         "cli/simulate/maelstrom",
         "judge/remarks",
+        "judge/verdict/doubt",
         "reproduce/bug_report/mod",
         "results/shards",
         "search/hunt/warnings",
         "search/node_search",
         "serve/side_by_side",
-        "verdict/doubt",
     ];
     assert_eq!(harness_files_with(reads), allowed, "store it as evidence");
 }
@@ -82,18 +85,6 @@ fn no_fact_or_reason_decides_anything() {
 fn product_code(text: &str) -> String {
     let product = text.split("mod tests {").next().unwrap();
     String::from_iter(product.lines().filter(|it| !it.trim().starts_with("//")))
-}
-
-#[test]
-fn the_judge_imports_nothing_of_the_renderer() {
-    let renders = files_with("harness/src", |text| text.contains("partita_reports"));
-    let below = |it: &&String| {
-        ["judge/", "verdict/", "triage/"]
-            .iter()
-            .any(|folder| it.starts_with(folder))
-    };
-    assert!(!renders.is_empty());
-    assert_eq!(Vec::from_iter(renders.iter().filter(below)), [""; 0]);
 }
 
 #[test]
@@ -107,7 +98,7 @@ fn only_the_crate_of_stored_runs_names_their_files() {
         let code = product_code(text);
         (names.iter()).any(|it| code.contains(&format!("\"{it}\"")) || code.contains(&format!("\"{it}.gz\"")))
     };
-    for folder in ["harness/src", "reports/src"] {
+    for folder in ["harness/src", JUDGE, "reports/src"] {
         assert_eq!(files_with(folder, spells), BTreeSet::new());
     }
     assert_eq!(Vec::from_iter(files_with("stored-run/src", spells)), ["run_file"]);
@@ -116,7 +107,7 @@ fn only_the_crate_of_stored_runs_names_their_files() {
 #[test]
 fn only_the_crate_of_stored_runs_removes_them() {
     let calls = |call: &'static str| move |text: &str| product_code(text).contains(call);
-    for folder in ["harness/src", "reports/src"] {
+    for folder in ["harness/src", JUDGE, "reports/src"] {
         assert_eq!(files_with(folder, calls("remove_dir_all")), BTreeSet::new());
     }
     assert_eq!(

@@ -9,7 +9,9 @@ use super::*;
 use crate::cli::shrink::tests::shrunk;
 use crate::cli::tests::pretty;
 use crate::plan::tests::plan;
+use crate::results::listing::Listing;
 use crate::run::subprocess::FinishedRun;
+use crate::sample_cases::{case, suppressions_of};
 use crate::search::hunt::Session;
 use crate::search::hunt::hunting::Finding;
 use crate::search::hunt::reproduce::Reproduction;
@@ -17,8 +19,7 @@ use crate::search::hunt::saved_state::WEAK;
 use crate::search::hunt::saved_state::tests::{corpus, result, schedule};
 use crate::search::hunt::summary::Work;
 use crate::text::documented_formats::assert_documented;
-use crate::triage::tests::{case, suppressions_of};
-use crate::triage::{Case, show};
+use crate::triage::Case;
 
 fn text(summary: &HuntSummary<'_>) -> String {
     super::text(summary, false)
@@ -55,7 +56,7 @@ fn ended(corpus: &Corpus) -> HuntSummary<'_> {
         untried: vec!["laggard"],
         gaps: corpus.gaps.clone(),
         session: Session::default(),
-        groups: show::Listing {
+        groups: Listing {
             cases: corpus.cases.clone(),
             directory: Path::new("runs/a hunt"),
             suppressions: "raft.known.toml".into(),

@@ -1,0 +1,164 @@
+//! Reduces a log line to its template: `became leader at term 7` and `became leader at term 8` have the same one.
+
+use partita_history::printable;
+use serde_json::Value;
+
+/// Replaces the variable parts.
+const BLANK: char = '#';
+/// Templates are cut off at this length.
+const CHARS_MAX: usize = 160;
+/// The members of a JSON line that say what happened, and why.
+const MESSAGE_MEMBERS: [&[&str]; 2] = [&["msg", "message"], &["error", "err"]];
+
+/// The template of a line, without its timestamp; none if nothing but numbers is in it.
+pub fn template(line: &str) -> Option<String> {
+    let json_message = json_message(line);
+    let mut template = String::new();
+    for word in words(json_message.as_deref().unwrap_or(line)) {
+        if !is_variable(word) {
+            template.push_str(word);
+            continue;
+        }
+        let bare = word.trim_start_matches(':');
+        template.push_str(&word[..word.len() - bare.len()]);
+        // A list of numbers counts as one.
+        let before = template.trim_end_matches(|c: char| !c.is_alphanumeric() && c != BLANK);
+        match before.ends_with(BLANK) {
+            true => template.truncate(before.len()),
+            false => template.push(BLANK),
+        }
+        let end = bare.trim_end_matches([':', '.']).len();
+        template.push_str(&bare[end..]);
+    }
+    // Drops a leading timestamp or node name.
+    let bare = template.trim_start_matches([BLANK, ' ']);
+    let template = match bare.starts_with(char::is_alphanumeric) {
+        true => bare,
+        false => &template,
+    };
+    let cut: String = template.chars().take(CHARS_MAX).collect();
+    cut.contains(char::is_alphabetic)
+        .then(|| cut.trim_end().to_owned())
+}
+
+/// Like [`template`], but it keeps what it can of the names of files: they tell one error from another.
+pub fn error_template(line: &str) -> Option<String> {
+    let line = json_message(line).unwrap_or_else(|| line.to_owned());
+    let files = words(&line).map(|word| word.rsplit('/').next().unwrap_or(word));
+    let parts = files.flat_map(|word| word.split_inclusive(|c: char| !c.is_alphanumeric()));
+    let blanked = String::from_iter(parts.map(|part| match is_variable(part) {
+        true => format!("{BLANK}{}", part.trim_start_matches(char::is_alphanumeric)),
+        false => part.to_owned(),
+    }));
+    let said = blanked
+        .split_whitespace()
+        .skip_while(|word| !word.contains(char::is_alphabetic));
+    let cut = String::from_iter(Vec::from_iter(said).join(" ").chars().take(CHARS_MAX));
+    (!cut.is_empty()).then_some(cut)
+}
+
+/// A line for people: of a long record in JSON, only the message.
+pub fn readable(line: &str) -> String {
+    json_message(line)
+        .filter(|_| line.starts_with('{') && line.len() > CHARS_MAX)
+        .map_or_else(|| line.trim().into(), |it| printable(&it).into())
+}
+
+/// The message of a line that is a JSON object.
+fn json_message(line: &str) -> Option<String> {
+    let object: Value = serde_json::from_str(line.get(line.find('{')?..)?).ok()?;
+    let member = |names: &[&str]| names.iter().find_map(|name| object.get(name)?.as_str());
+    let [what, why] = MESSAGE_MEMBERS.map(member);
+    Some(match why {
+        Some(why) => format!("{}: {why}", what?),
+        None => what?.to_owned(),
+    })
+}
+
+/// Splits a line into words, which may be names, numbers, addresses, paths or times, and what is between them.
+fn words(line: &str) -> impl Iterator<Item = &str> {
+    let is_part = |c: char| c.is_alphanumeric() || "_-./:+".contains(c);
+    let mut rest = line;
+    std::iter::from_fn(move || {
+        let first = is_part(rest.chars().next()?);
+        let end = rest.find(|c| is_part(c) != first).unwrap_or(rest.len());
+        let (word, after) = rest.split_at(end);
+        rest = after;
+        Some(word)
+    })
+}
+
+/// A word with a digit varies between runs: a node, a term, an address, a time or a path.
+fn is_variable(word: &str) -> bool {
+    word.contains(|c: char| c.is_ascii_digit())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_error_keeps_its_kind_of_file() {
+        for (line, expected) in [
+            (
+                "2026/12/31 08:35:45 /runs/7-set/n1/0012.sst: bad checksum",
+                "#.sst: bad checksum",
+            ),
+            (
+                "thread 'main' panicked at src/wal.rs:4:5: no room",
+                "thread 'main' panicked at wal.rs:#:#: no room",
+            ),
+        ] {
+            assert_eq!(error_template(line).unwrap(), expected);
+        }
+    }
+
+    #[test]
+    fn lines_that_differ_in_numbers_addresses_and_times_have_one_template() {
+        for (lines, expected) in [
+            (
+                &[
+                    r#"2026-12-20T11:34:18.426294Z  INFO driver: now {"last_index":1,"leader":"n1","role":"leader","term":1}"#,
+                    r#"2026-12-20T11:35:00Z  INFO driver: now {"last_index":97,"leader":"n3","role":"leader","term":12}"#,
+                ][..],
+                r##"INFO driver: now {"last_index":#,"leader":"#","role":"leader","term":#}"##,
+            ),
+            (
+                &[
+                    r#"{"level":"info","ts":"2026-11-21T19:08:31.926+0000","caller":"raft/raft.go:7","msg":"8e9e05c5 became candidate at term 2"}"#,
+                    r#"{"level":"info","ts":"2026-11-21T19:08:32+0000","caller":"raft/raft.go:9","msg":"91bc3c39 became candidate at term 31"}"#,
+                ],
+                "became candidate at term #",
+            ),
+            (
+                &[
+                    "2026-11-21 19:08:31,926 [myid:1] - WARN lost 10.77.0.1:7000 in /tmp/run7/n1 after 1.25ms",
+                    "2026-11-21 19:08:33,001 [myid:3] - WARN lost 10.77.0.2:7001 in /tmp/run8/n2 after 3s",
+                ],
+                "#] - WARN lost # in # after #",
+            ),
+            (&["members [1, 2, 3]", "members [1]"], "members [#]"),
+            (
+                &[r#"{"msg":"no peer","error":"dial tcp 10.0.0.1:9: refused"}"#],
+                "no peer: dial tcp #: refused",
+            ),
+        ] {
+            for line in lines {
+                assert_eq!(template(line).as_deref(), Some(expected), "{line}");
+            }
+        }
+    }
+
+    #[test]
+    fn lines_that_say_something_else_have_another_template() {
+        let lines = [
+            "now follower, term 3",
+            "now leader, term 3",
+            "now leader, no term",
+        ];
+        let templates: std::collections::BTreeSet<_> = lines.iter().map(|line| template(line)).collect();
+        assert_eq!(templates.len(), lines.len());
+        assert_eq!([template(""), template("12:30 --- 7")], [None, None]);
+        assert!(template(&"é ".repeat(CHARS_MAX)).unwrap().chars().count() <= CHARS_MAX);
+    }
+}
