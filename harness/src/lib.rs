@@ -56,6 +56,7 @@ mod check;
 mod cli;
 #[cfg(target_os = "linux")]
 mod compare;
+mod ending;
 #[cfg(target_os = "linux")]
 mod maelstrom;
 #[cfg(target_os = "linux")]

@@ -51,7 +51,7 @@ fn read_rest(stored: StoredRun, mut history: History, mut notes: Vec<String>) ->
     let (directory, judged) = (stored.directory, stored.verdict.is_some());
     let mut summary = (stored.verdict).unwrap_or_else(|| summary_from_history::summary(&directory, &history));
     upgrade::add_effects(&mut history.faults);
-    if summary.tested.is_none() {
+    if summary.tested.is_none() && !stored.evidence.expected.is_simulated {
         summary.tested = summary
             .effort()
             .strength(&summary.checks, &history)

@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use choose_model::Interpretation;
 use of_run::Results;
-pub(crate) use of_run::judge_as_it_was;
+pub(crate) use of_run::{judge_as_it_was, models_of};
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Engine, Finding, FindingKind, Verdict, Witness};
 use partita_stored_run::evidence::Extent;

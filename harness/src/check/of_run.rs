@@ -67,21 +67,30 @@ pub(super) fn untested(why: String) -> Analysis {
     }
 }
 
-/// Judges a run with the models and the limits that it had; `None` unless this program has all those models. It runs no script.
-pub(crate) fn judge_as_it_was(run: &StoredRun, history: &History) -> Option<anyhow::Result<Judgement>> {
+/// The models of a run; `None` unless this program has them all.
+pub(crate) fn models_of(run: &StoredRun) -> Option<Vec<&'static Model>> {
+    let models = Option::<Vec<_>>::from_iter(RunSettings::of(run).checks.iter().map(|it| Model::by_name(it)));
+    models.filter(|it| !it.is_empty())
+}
+
+/// Judges a run with [its models](models_of) and the limits that it had. It runs no script.
+pub(crate) fn judge_as_it_was(
+    run: &StoredRun,
+    history: &History,
+    on_verdict: impl FnOnce(&Judgement),
+) -> Option<anyhow::Result<Judgement>> {
     let (settings, mut checking) = (RunSettings::of(run), run.evidence.expected.checking.clone());
-    let models = Option::<Vec<_>>::from_iter(settings.checks.iter().map(|it| Model::by_name(it)))?;
     checking.consistency = settings.consistency.unwrap_or_default();
     if checking.time.is_zero() {
         (checking.time, checking.memory_bytes) = (super::TIME, super::MEMORY_BYTES);
     }
     let checkers = Checkers {
-        models: Some(models).filter(|it| !it.is_empty())?,
+        models: models_of(run)?,
         options: checking.options(),
         time: checking.time,
         wants_findings: true,
         ends_explanation: &|took| took >= checking.time,
         registry: crate::registry::FOR_JUDGE,
     };
-    Some(crate::judge::judge(run, history, &checkers, |_| {}))
+    Some(crate::judge::judge(run, history, &checkers, on_verdict))
 }

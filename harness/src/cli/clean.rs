@@ -53,7 +53,7 @@ fn has_no_violation(run: &Path) -> bool {
         let Some(history) = stored.history(&mut Vec::new()).ok()?.filter(|it| !it.is_empty()) else {
             return Some(stored.evidence.exits.crashes.is_empty());
         };
-        let verdict = judge_as_it_was(&stored, &history)?.ok()?.summary.verdict;
+        let verdict = judge_as_it_was(&stored, &history, |_| {})?.ok()?.summary.verdict;
         Some([Verdict::Valid, Verdict::NotExercised].contains(&verdict))
     };
     judged().unwrap_or(false)

@@ -1,24 +1,27 @@
-//! `partita replay RUN`: runs the same plan and seed again.
+//! `partita replay RUN`: runs the same plan and seed again, or the same scenario.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use partita_checker::Verdict;
 use partita_history::printable;
 use serde_json::json;
 
+use super::simulate::{self, Repeat};
 use super::{Failure, last_run, print, print_json, say};
 use crate::plan::Until;
 use crate::reproduce::fix::Fix;
 use crate::reproduce::replay::{Counts, Original, replay};
 use crate::reproduce::replay_until::replay_until;
 use crate::run::subprocess::FinishedRun;
+use crate::simulate::scenario_file;
 use crate::statistics::confidence;
 use crate::text::console::json_result;
+use crate::verdict::failure::usage;
 
 /// Arguments of `replay`.
 #[derive(clap::Args)]
 pub(super) struct Arguments {
-    /// The run directory
+    /// The run directory, or the file of a scenario
     #[arg(default_value = "runs/latest")]
     run: PathBuf,
     /// How many times [default: once; if a failed run's programs have changed, with up to 20 seeds]
@@ -36,13 +39,12 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
+    let file = scenario_file::find(&arguments.run);
+    if file.is_file() {
+        return of_scenario(arguments, &file);
+    }
     if let Some(until) = arguments.until {
         return stop_at(arguments, until);
-    }
-    let mut options = vec![format!("--runs-dir={}", arguments.runs_dir.display())];
-    options.extend(arguments.json.then(|| "--json".into()));
-    if let Some(ended) = super::simulate::host::repeat(&arguments.run, &options) {
-        return ended;
     }
     let times = arguments.times;
     let finished = |number, run: &FinishedRun| {
@@ -66,6 +68,26 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         print(&text(original.as_ref(), &counts));
     }
     Ok(worst(&counts, &runs))
+}
+
+fn of_scenario(arguments: &Arguments, file: &Path) -> Result<Verdict, Failure> {
+    let scenario = scenario_file::read(file).map_err(Failure::Usage)?;
+    if arguments.times.is_some_and(|it| it > 1) {
+        return Err(usage!(
+            "--times is not for a simulated run, which goes the same way each time; leave it out"
+        ));
+    }
+    if arguments.until.is_some() {
+        return Err(usage!(
+            "--until is not for a simulated run; the logs in its folder `nodes` have each step with its time"
+        ));
+    }
+    let how = Repeat {
+        runs_dir: arguments.runs_dir.clone(),
+        json: arguments.json,
+        shrink_time: None,
+    };
+    simulate::repeat(file, &scenario, how)
 }
 
 /// Nothing is judged, so it succeeds if it gets there.

@@ -10,6 +10,8 @@ use partita_stored_run::secrets::Secrets;
 use partita_stored_run::{LoadError, Run};
 
 use super::{Failure, print};
+use crate::check::{judge_as_it_was, models_of};
+use crate::ending::{self, Hooks, Stage};
 use crate::os::output::{Kind, Output};
 use crate::verdict::failure::usage;
 
@@ -95,19 +97,15 @@ fn with_judgement(mut run: Run) -> anyhow::Result<Run> {
         return Ok(run);
     }
     let stored = partita_stored_run::open(&run.directory)?;
-    let judgement = match crate::check::judge_as_it_was(&stored, &run.history) {
-        Some(judgement) if !run.judged && stored.evidence.extent == Extent::Whole => judgement?,
-        Some(Ok(judgement)) => judgement,
-        // The report still shows what the run has recorded.
-        _ => return Ok(run),
+    if !run.judged && stored.evidence.extent == Extent::Whole && models_of(&stored).is_some() {
+        return Ok(ending::end(&run.directory, Stage::Recorded(run.history), &RenderedLater)?.run);
+    }
+    // Without a judgement, the report still shows what the run has recorded.
+    let Some(Ok(judgement)) = judge_as_it_was(&stored, &run.history, |_| {}) else {
+        return Ok(run);
     };
     let summary = &judgement.summary;
-    if !run.judged && stored.evidence.extent == Extent::Whole {
-        judgement.write_measurements(&run.directory)?;
-        partita_stored_run::write_findings(&run.directory, &judgement.findings)?;
-        partita_stored_run::write_verdict(&run.directory, summary)?;
-        run = partita_stored_run::load_judged(&run.directory, judgement.summary, run.history)?;
-    } else if summary.verdict == Verdict::Invalid && run.judged {
+    if summary.verdict == Verdict::Invalid && run.judged {
         (run.summary.violations, run.summary.details) =
             (judgement.summary.violations, judgement.summary.details);
     } else if summary.verdict == Verdict::Invalid {
@@ -115,6 +113,15 @@ fn with_judgement(mut run: Run) -> anyhow::Result<Run> {
         run.summary = judgement.summary;
     }
     Ok(run)
+}
+
+/// The command renders each run itself, whether it has just judged it or not.
+struct RenderedLater;
+
+impl Hooks for RenderedLater {
+    fn render(&self, _: &Report<'_>) -> anyhow::Result<()> {
+        Ok(())
+    }
 }
 
 fn open(report: &Path) -> Result<(), Failure> {

@@ -15,7 +15,7 @@ use partita_stored_run::RunFile;
 
 use self::status_line::StatusLine;
 pub(super) use self::status_line::text as progress_text;
-use super::simulate::smaller;
+use super::simulate::{self, Repeat, smaller};
 use super::{Failure, print, print_json, say, terminal, units};
 use crate::check::input::InputOptions;
 use crate::os::output::{Kind, Output};
@@ -88,17 +88,28 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
             what.display()
         ));
     }
-    let mut options = vec![format!("--shrink-time={}ms", arguments.time_budget.as_millis())];
-    options.extend(arguments.json.then(|| "--json".into()));
-    if let Some(ended) = super::simulate::host::repeat(what, &options) {
-        return ended;
-    }
-    // The directory of a simulated run contains a scenario. It is a single JSON object, which no history is.
-    let in_run = RunFile::Scenario.of(what);
-    match scenario_file::read(if in_run.is_file() { &in_run } else { what }) {
+    // A scenario is a single JSON object, which no history is.
+    let file = scenario_file::find(what);
+    match scenario_file::read(&file) {
+        Ok(scenario) if scenario.host.is_some() => of_host(arguments, &file, &scenario),
         Ok(scenario) => of_scenario(arguments, scenario),
+        Err(error) if file != *what => Err(Failure::Usage(error)),
         Err(_) => of_history(arguments).map_err(Failure::on_one_line),
     }
+}
+
+fn of_host(arguments: &Arguments, file: &Path, scenario: &Scenario) -> Result<Verdict, Failure> {
+    if arguments.out.is_some() {
+        return Err(usage!(
+            "--out is not for a host, whose shrunk scenario is kept with its run in `runs`; leave it out"
+        ));
+    }
+    let how = Repeat {
+        runs_dir: "runs".into(),
+        json: arguments.json,
+        shrink_time: Some(arguments.time_budget),
+    };
+    simulate::repeat(file, scenario, how)
 }
 
 fn of_seed(arguments: &Arguments, seed: u64) -> Result<Verdict, Failure> {
@@ -147,7 +158,7 @@ fn json_of_scenario(
         "clients": small.options.clients,
         "operations": small.turns.as_ref().map(Vec::len),
         "file": file,
-        "command": super::simulate::arguments::replay_command(&small.protocol, file),
+        "command": simulate::arguments::replay_command(&small.protocol, file),
     });
     json_result(Verdict::Invalid, members)
 }

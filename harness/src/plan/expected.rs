@@ -46,6 +46,7 @@ impl Plan {
             is_definition: facts.definition.is_some(),
             has_users_client: facts.definition.is_some() && !self.has_workload_script(),
             is_simulated: false,
+            without_recovery: None,
             has_leader: facts.has_leader,
             has_replicas,
             has_cold_keys: self.most_cold_keys().is_some(),

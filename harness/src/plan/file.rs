@@ -11,6 +11,7 @@ use serde::Deserialize;
 use super::kind::Load;
 use super::request::FORMAT;
 use super::{FAULTS_MAX, ON_THIS_MACHINE, Plan, RunRequest};
+use crate::os::checkout;
 use crate::registry::name_lookup::{self, is_sql};
 use crate::registry::target_and_fault_lookup;
 use crate::verdict::failure::Failure;
@@ -79,22 +80,12 @@ impl RunRequest {
         self.schedule.is_empty() && workload.is_none_or(|it| Load::of(it) == Load::Clients)
     }
 
-    /// A plan may come from another checkout, such as that of a CI job. Its files are then those at the same places in the working
-    /// directory. Without its `checkout`, that is known only of files that are missing.
+    /// Takes the plan's files from the [working directory](checkout), if it comes from another.
     pub(crate) fn follow_checkout(&mut self) {
         let checkout = self.checkout.take();
-        let here = |path: &Path| {
-            let missing = Vec::from_iter(path.ancestors().filter(|_| path.is_absolute() && !path.exists()));
-            let roots = checkout.as_deref().into_iter().chain(missing.into_iter().rev());
-            let found = roots
-                .filter_map(|it| path.strip_prefix(it).ok())
-                .find(|it| it.is_file())?;
-            std::path::absolute(found).ok()
-        };
-        if let Some((stem, variant)) = self.target.rsplit_once(".toml")
-            && let Some(found) = here(Path::new(&format!("{stem}.toml")))
-        {
-            self.target = format!("{}{variant}", found.display());
+        let here = |path: &Path| checkout::file(path, checkout.as_deref());
+        if let Some(found) = checkout::definition(&self.target, checkout.as_deref()) {
+            self.target = found;
         }
         let follow = |path: &mut String| {
             *path = here(Path::new(path)).map_or_else(|| path.clone(), |it| it.display().to_string());
@@ -114,7 +105,7 @@ impl RunRequest {
 
     /// The text of a plan that is kept for later, and perhaps for another checkout.
     pub(crate) fn stored(self) -> anyhow::Result<String> {
-        let checkout = std::env::current_dir().ok().filter(|it| it.to_str().is_some());
+        let checkout = checkout::current();
         toml::to_string(&RunRequest { checkout, ..self }).context("can't write the plan as TOML")
     }
 

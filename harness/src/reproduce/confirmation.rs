@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use partita_checker::Verdict;
 use partita_stored_run::evidence::Doubt;
-use partita_stored_run::secrets::load_hidden;
 use partita_stored_run::{CheckKind, Summary};
 
 use super::shrink::triage::at_sight;
 use super::{exact_replay, on_ext4};
+use crate::ending::{self, Stage};
 use crate::judge;
 use crate::plan::Plan;
 use crate::run::cluster::setup::RunContext;
@@ -173,7 +173,7 @@ impl Confirmation<'_> {
             }
             let _during = on_begin(repeat);
             // The violation is on record, whatever happens now, and the other runs are compared with it.
-            partita_stored_run::write_verdict(self.run, &summary)?;
+            ending::store_verdict(self.run, &summary)?;
             let shown = (repeat.make)(self, &summary);
             summary
                 .facts
@@ -268,9 +268,7 @@ pub(crate) fn doubt_unrepeated_recovery(run: &Path) -> anyhow::Result<()> {
 }
 
 fn rewrite(run: &Path, summary: &Summary) -> anyhow::Result<()> {
-    partita_stored_run::write_verdict(run, summary)?;
-    partita_reports::write_loaded(&load_hidden(run)?)?;
-    Ok(())
+    ending::end(run, Stage::Decided(summary.clone()), &()).map(drop)
 }
 
 fn failed(summary: &Summary) -> Vec<CheckKind> {

@@ -6,14 +6,13 @@ use anyhow::Context;
 use partita_checker::Verdict;
 use partita_stored_run::{RunFile, Summary};
 
-use crate::os::own_executable::quoted;
 use crate::plan::{Plan, RunRequest};
 use crate::reproduce::confirmation::failed_start;
 use crate::reproduce::exact_replay::{self, Parting};
 use crate::reproduce::fix::{self, Fix};
 use crate::run::job::{Job, Source};
 use crate::run::subprocess::{self, FinishedRun};
-use crate::verdict::failure::{Failure, usage};
+use crate::verdict::failure::Failure;
 
 /// The result to reproduce.
 pub(crate) struct Original {
@@ -66,14 +65,6 @@ pub(crate) fn replay(
     // `latest` will soon point to another run.
     let run = run.canonicalize().with_context(|| format!("`{}`", run.display()));
     let run = run.map_err(Failure::Usage)?;
-    let scenario = RunFile::Scenario.of(&run);
-    if scenario.is_file() {
-        return Err(usage!(
-            "`{}` is a simulated run; `partita simulate PROTOCOL --scenario {}` repeats it exactly",
-            run.display(),
-            quoted(&scenario.display().to_string())
-        ));
-    }
     let changed = fix::changed_programs(&run);
     // Its events survive a rebuild.
     let run = super::small_run::find(&run)

@@ -18,7 +18,7 @@ use super::cluster::setup::RunContext;
 use super::cluster::startup::{self, LiveCluster};
 use super::finish::conclusion::Ran;
 use super::finish::judging::{self, Judging};
-use super::finish::{after_verdict, diagnostics, last_look, store_evidence, teardown, used_files};
+use super::finish::{diagnostics, last_look, store_evidence, teardown, used_files};
 use super::observe::empty_disk;
 use super::observe::exits::EarlyRecord;
 use super::observe::phase_timings::PhaseTimer;
@@ -30,6 +30,7 @@ use super::virtual_time::departures::Departures;
 use super::watchers::Watchers;
 use super::watchers::online_checker::{OnlineChecker, Tap};
 use super::{load, recovery};
+use crate::ending;
 use crate::judge;
 use crate::judge::violations::causes;
 use crate::plan::Load;
@@ -99,7 +100,7 @@ pub(crate) async fn execute(run: &RunContext<'_>) -> Ran {
     if let Some(((writes, origin), zero)) =
         writes.filter(|_| summary.verdict == Verdict::Invalid && cluster.len() > 1)
     {
-        let secrets = Secrets::of(&after_verdict::verdict_only(&run.directory, &summary));
+        let secrets = Secrets::of(&ending::verdict_only(&run.directory, &summary));
         let offset = (zero.instant - origin).as_nanos() as i64;
         if let Err(error) = traffic::write(&run.directory, &cluster, writes, offset, &secrets) {
             run.progress.line(&format!("warning: {error:#}"));

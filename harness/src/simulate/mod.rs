@@ -3,12 +3,13 @@
 //! - [`Simulation`]: a protocol and its clients. [`scenario_file`] stores one run.
 //! - [`workload_adapter`]: a workload as the simulator's load. [`store_operations`] and [`bank`] translate its operations.
 //! - [`client_history`], [`fault_events`]: the history of the built-in load, and of the faults.
-//! - [`run_directory`]: one run as a run directory with a report. [`diagram`]: its messages.
+//! - [`evidence`]: what the judge is given. [`run_directory`]: one run as a directory, also that of a host. [`diagram`]: its messages.
 //! - [`expected_findings`]: what counts as finding a deliberate bug.
 
 mod bank;
 mod client_history;
 pub(crate) mod diagram;
+mod evidence;
 pub(crate) mod expected_findings;
 mod fault_events;
 pub(crate) mod run_directory;
@@ -20,12 +21,16 @@ use crate::registry::name_lookup;
 use std::collections::BTreeMap;
 
 use anyhow::{Context, bail};
-use partita_history::OpEvent;
+use partita_history::{History, OpEvent};
 use partita_protocols::ProtocolKind;
 use partita_simulator::{
     FaultRecord, Options, Overrides, Recorded, Scenario, Violation, simulate_for_report,
 };
+use partita_stored_run::node_record::{Header, NodeRecord};
+use partita_stored_run::{FORMAT, Summary};
 use partita_workloads::Workload;
+
+use self::run_directory::{Recording, RunDirectory};
 
 /// The budget of runs for minimizing a scenario.
 const MINIMIZING_RUNS: u64 = 12_000;
@@ -69,8 +74,9 @@ impl Simulation {
     pub(crate) fn new(protocol: &str, workload: Option<&str>) -> anyhow::Result<Simulation> {
         let kind = name_lookup::protocol(protocol)?;
         let find = |name| {
+            let meant = partita_workloads::find(name).map(Workload::name);
             workload_adapter::all(kind)
-                .find(|it| it.name() == name)
+                .find(|it| Some(it.name()) == meant)
                 .with_context(|| {
                     let what = format!("workload for a simulation of {protocol}");
                     name_lookup::unknown(&what, name, workload_adapter::all(kind).map(Workload::name))
@@ -141,6 +147,43 @@ impl Simulation {
             ..scenario.overrides()
         };
         self.run(scenario.seed, &scenario.options, overrides)
+    }
+
+    /// Stores a traced run, and returns the judge's verdict. `command` repeats the run.
+    pub(crate) fn store(
+        &self,
+        scenario: &Scenario,
+        run: &SimulatedRun,
+        directory: &RunDirectory,
+        command: String,
+    ) -> anyhow::Result<Summary> {
+        let events = run_directory::events(&run.operations, &run.faults);
+        let history = History::from_events(events.clone()).context("the history of a simulated run")?;
+        // A built-in load is checked like the first workload that has its functions.
+        let fits = |it: &&dyn Workload| history.operations().all(|op| it.functions().contains(&op.f));
+        let workload = (self.workload).or_else(|| partita_workloads::ALL.iter().copied().find(fits));
+        let workload = workload.context("no workload has the functions of the protocol's own load")?;
+        let mut evidence = evidence::of_run(scenario, &run.recorded, &history, workload)?;
+        evidence.run.command = command;
+        let header = Header {
+            format: FORMAT,
+            nodes: evidence.run.nodes.clone(),
+            ..Header::default()
+        };
+        directory.end(Recording {
+            scenario,
+            definition: None,
+            trace: None,
+            events,
+            // The protocol's invariants see more than statuses would show.
+            nodes: &NodeRecord {
+                header,
+                entries: Vec::new(),
+            },
+            evidence,
+            recorded: &run.recorded,
+            diagram: &run.diagram(&scenario.protocol),
+        })
     }
 
     /// A smaller scenario that violates the same property; `None` if this one does not fail.

@@ -1,4 +1,4 @@
-//! Writes a simulated run as a run directory, which `report`, `serve` and `check` read like that of a real run.
+//! Writes what a simulated run has recorded into a directory, and hands it to the [ending](crate::ending), like a real run.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -6,21 +6,18 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, bail};
-use partita_checker::findings::Findings;
-use partita_checker::{Analysis, Verdict};
-use partita_history::{Event, FaultEvent, History, OpEvent, Outcome, jsonl};
-use partita_simulator::{EventKind, FaultRecord, Recorded, Scenario, TraceEvent, Violation};
+use partita_history::{Event, FaultEvent, History, OpEvent, jsonl};
+use partita_reports::Report;
+use partita_simulator::{EventKind, FaultRecord, Recorded, Scenario, TraceEvent};
 use partita_stored_run::diagram::Diagram;
 use partita_stored_run::evidence::Evidence;
-use partita_stored_run::{CheckResults, EndReason, FORMAT, Metric, RunFile, Summary};
-use partita_workloads::Workload;
+use partita_stored_run::node_record::NodeRecord;
+use partita_stored_run::{Metric, RunFile, Summary};
 
-use super::scenario_file;
-use super::{SimulatedRun, fault_events, workload_adapter};
+use super::{fault_events, scenario_file};
+use crate::ending::{self, Hooks, Stage};
 use crate::os::files;
-use crate::registry::name_lookup;
 use crate::text::units::stamp;
-use crate::verdict;
 
 /// Virtual time begins here, so that the same run gives the same bytes.
 pub(crate) const TIME_ZERO: &str = "1970-01-01T00:00:00Z";
@@ -85,43 +82,22 @@ impl RunDirectory {
         self.is_new && self.path.starts_with(&self.runs)
     }
 
-    /// Writes a traced run with its verdict and report, and returns the path of the report. `command` repeats the run.
-    pub(crate) fn write(
-        &self,
-        workload: Option<&dyn Workload>,
-        scenario: &Scenario,
-        run: &SimulatedRun,
-        command: String,
-    ) -> anyhow::Result<PathBuf> {
-        let (path, recorded) = (std::path::absolute(&self.path)?, &run.recorded);
-        let (events, diagram) = (
-            events(&run.operations, &run.faults),
-            run.diagram(&scenario.protocol),
-        );
-        write_records(&path, scenario, recorded, &events, &diagram)?;
-        let history = History::from_events(events).context("the history of a simulated run")?;
-        let (results, findings) = check(recorded, &history, workload)?;
-        let summary = Summary {
-            run: path
-                .file_name()
-                .unwrap_or_default()
-                .to_string_lossy()
-                .into_owned(),
-            command,
-            ..summary(scenario, recorded)
+    /// Stores the evidence of a run, and ends the run. Returns its verdict.
+    ///
+    /// # Errors
+    /// When it can't be judged, or a file can't be written. The verdict may be on disk all the same.
+    pub(crate) fn end(&self, recording: Recording<'_>) -> anyhow::Result<Summary> {
+        let path = std::path::absolute(&self.path)?;
+        let illustrations = Illustrations {
+            path: &path,
+            recorded: recording.recorded,
+            diagram: recording.diagram,
         };
-        let summary = Summary {
-            // A simulation has no weak passes: its outages are meant, and the remedies are options of real runs.
-            tested: None,
-            ..verdict::decide(summary, &history, results)
-        };
-        Evidence::of_results(&summary).write(&path)?;
-        partita_stored_run::write_verdict(&path, &summary)?;
-        partita_stored_run::write_findings(&path, &findings)?;
-        let stored = partita_stored_run::load_judged(&path, summary, history)?;
-        let report = partita_reports::Report::new(&stored, &findings).write_and_pack(|| ())?;
-        self.point_latest()?;
-        Ok(report)
+        let ended = (recording.write(&path))
+            .and_then(|history| ending::end(&path, Stage::Recorded(history), &illustrations));
+        // On a full disk, they would only take the room of the next verdict.
+        let ended = ended.inspect_err(|_| partita_stored_run::remove_unfinished(&path))?;
+        Ok(ended.run.summary)
     }
 
     pub(crate) fn point_latest(&self) -> anyhow::Result<()> {
@@ -133,33 +109,71 @@ impl RunDirectory {
     }
 }
 
-/// Writes what every simulated run has recorded into its directory.
-pub(crate) fn write_records(
-    path: &Path,
-    scenario: &Scenario,
-    recorded: &Recorded,
-    events: &[Event],
-    diagram: &Diagram,
-) -> anyhow::Result<()> {
-    let (mut lines, mut fault_lines) = (Vec::new(), Vec::new());
-    for event in events {
-        jsonl::write(&mut lines, event)?;
-        if matches!(event, Event::Fault(_)) {
-            jsonl::write(&mut fault_lines, event)?;
+/// All that a traced run has recorded, on a host or on a built-in protocol.
+pub(crate) struct Recording<'a> {
+    pub(crate) scenario: &'a Scenario,
+    /// The text of the definition of a host, and the trace of its nodes if they write one.
+    pub(crate) definition: Option<&'a str>,
+    pub(crate) trace: Option<&'a str>,
+    pub(crate) events: Vec<Event>,
+    pub(crate) nodes: &'a NodeRecord,
+    /// It gets its name from the directory.
+    pub(crate) evidence: Evidence,
+    pub(crate) recorded: &'a Recorded,
+    pub(crate) diagram: &'a Diagram,
+}
+
+impl Recording<'_> {
+    /// Writes what repeats the run, and what its verdict rests on.
+    fn write(mut self, path: &Path) -> anyhow::Result<History> {
+        if let Some(definition) = self.definition {
+            RunFile::Definition.write(path, definition)?;
         }
+        RunFile::Scenario.write(path, scenario_file::text(self.scenario)?)?;
+        let (mut lines, mut fault_lines) = (Vec::new(), Vec::new());
+        for event in &self.events {
+            jsonl::write(&mut lines, event)?;
+            if matches!(event, Event::Fault(_)) {
+                jsonl::write(&mut fault_lines, event)?;
+            }
+        }
+        RunFile::History.write(path, lines)?;
+        RunFile::Faults.write(path, fault_lines)?;
+        if let Some(trace) = self.trace {
+            RunFile::Trace.write(path, trace)?;
+        }
+        let header = serde_json::json!({"cluster": self.nodes.header});
+        RunFile::Nodes.write(path, format!("{header}\n"))?;
+        NodeRecord::append(path, &self.nodes.entries)?;
+        self.evidence.run.name = path.file_name().unwrap_or_default().display().to_string();
+        self.evidence.write(path)?;
+        History::from_events(self.events).context("the history of a simulated run")
     }
-    RunFile::History.write(path, lines)?;
-    RunFile::Faults.write(path, fault_lines)?;
-    RunFile::Metrics.write(path, metrics(recorded)?)?;
-    if !diagram.lanes.is_empty() {
-        RunFile::Messages.write_json(path, diagram)?;
+}
+
+/// The states, the messages and the logs of the nodes. They are large, and no verdict rests on them.
+struct Illustrations<'a> {
+    path: &'a Path,
+    recorded: &'a Recorded,
+    diagram: &'a Diagram,
+}
+
+impl Hooks for Illustrations<'_> {
+    fn illustrate(&self, _: &Summary, _: &History) -> anyhow::Result<()> {
+        RunFile::Metrics.write(self.path, metrics(self.recorded)?)?;
+        if !self.diagram.lanes.is_empty() {
+            RunFile::Messages.write_json(self.path, self.diagram)?;
+        }
+        for (node, log) in logs(&self.recorded.events) {
+            fs::create_dir_all(partita_stored_run::node_directory(self.path, &node))?;
+            files::save(&partita_stored_run::node_log(self.path, &node), log)?;
+        }
+        Ok(())
     }
-    RunFile::Scenario.write(path, scenario_file::text(scenario)?)?;
-    for (node, log) in logs(&recorded.events) {
-        fs::create_dir_all(partita_stored_run::node_directory(path, &node))?;
-        files::save(&partita_stored_run::node_log(path, &node), log)?;
+
+    fn render(&self, report: &Report<'_>) -> anyhow::Result<()> {
+        Ok(report.write_and_pack(|| ()).map(drop)?)
     }
-    Ok(())
 }
 
 /// Operations and faults as one history, numbered in the order of their times.
@@ -176,97 +190,6 @@ pub(crate) fn events(operations: &[OpEvent], faults: &[FaultRecord]) -> Vec<Even
         other => other,
     });
     numbered.collect()
-}
-
-/// The checks of a run: the invariant that ended it, if any, and then the checker's analysis of its history.
-fn check(
-    recorded: &Recorded,
-    history: &History,
-    workload: Option<&dyn Workload>,
-) -> anyhow::Result<(CheckResults, Vec<Findings>)> {
-    // A built-in load is checked like the first workload that has its functions.
-    let fits = |it: &&dyn Workload| history.operations().all(|op| it.functions().contains(&op.f));
-    let workload = workload.or_else(|| partita_workloads::ALL.iter().copied().find(fits));
-    let (mut checks, mut findings) = (Vec::new(), Vec::new());
-    for name in workload
-        .filter(|_| !history.is_empty())
-        .into_iter()
-        .flat_map(name_lookup::checks)
-    {
-        let (check, _, found) =
-            partita_checker::Check::new(history, name_lookup::model(name)?, &Default::default())
-                .run(&|| false)?;
-        checks.push(check);
-        findings.push(found);
-    }
-    let violation = recorded.report.violation.as_ref();
-    let invariant = violation.and_then(|violation| invariant(violation, &checks));
-    let ok = history
-        .operations()
-        .filter(|op| op.outcome == Outcome::Ok)
-        .count();
-    let seconds = recorded.report.virtual_us as f64 / 1e6;
-    let results = CheckResults {
-        ended: violation.map_or(EndReason::Completed, |_| EndReason::Violation),
-        rate: verdict::rate(0.0, history.len() as u64, ok as u64, seconds),
-        checks: invariant.into_iter().chain(checks).collect(),
-        ..CheckResults::default()
-    };
-    Ok((results, findings))
-}
-
-/// The violation as a check of its own, unless the checker's analysis explains it.
-fn invariant(violation: &Violation, checks: &[Analysis]) -> Option<Analysis> {
-    let is_explained = violation.property == workload_adapter::PROPERTY
-        && checks.iter().any(|check| check.verdict == Verdict::Invalid);
-    let at = violation.node.map_or(String::new(), |node| format!(" at {node}"));
-    (!is_explained).then(|| Analysis {
-        checker: violation.property.to_owned(),
-        verdict: Verdict::Invalid,
-        reason: format!(
-            "{}{at} after {:.6} s of simulated time: {}.",
-            violation.property,
-            violation.time_us as f64 / 1e6,
-            violation.what
-        ),
-        ..Analysis::default()
-    })
-}
-
-/// What identifies the run.
-fn summary(scenario: &Scenario, recorded: &Recorded) -> Summary {
-    let mut facts = BTreeMap::from([
-        (partita_stored_run::TIME_ZERO.to_owned(), TIME_ZERO.to_owned()),
-        ("time".to_owned(), "virtual".to_owned()),
-    ]);
-    if scenario.workload.is_none() {
-        let clients = "the protocol's built-in load; a request and its retries count as one operation";
-        facts.insert("clients".to_owned(), clients.to_owned());
-    }
-    Summary {
-        format: FORMAT,
-        seed: scenario.seed,
-        time_zero_us: Some(0),
-        target: scenario.protocol.clone(),
-        workload: scenario.workload.clone().unwrap_or_default(),
-        defect: scenario.options.defect.map(|defect| defect.to_string()),
-        nodes: nodes(recorded),
-        network: "simulated".to_owned(),
-        duration_ms: recorded.report.virtual_us / 1_000,
-        facts,
-        ..Summary::default()
-    }
-}
-
-/// All nodes of the run, in the order in which they first appear.
-fn nodes(recorded: &Recorded) -> Vec<String> {
-    let mut nodes: Vec<String> = Vec::new();
-    for node in recorded.events.iter().filter_map(|event| event.node.as_ref()) {
-        if !nodes.contains(node) {
-            nodes.push(node.clone());
-        }
-    }
-    nodes
 }
 
 /// The lines of `metrics.jsonl`: each node's state whenever it changes, and periodically.
@@ -320,7 +243,11 @@ fn logs(events: &[TraceEvent]) -> BTreeMap<String, String> {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
+    use partita_checker::Verdict;
     use partita_stored_run::Run;
+    use partita_stored_run::evidence::Extent;
 
     use super::super::Simulation;
     use super::*;
@@ -335,10 +262,11 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let directory = folder.path().join("run");
         let create = || RunDirectory::create(Some(&directory), Path::new("runs"), protocol);
-        let report = create()
-            .unwrap()
-            .write(simulation.workload, &scenario, &run, "the command".to_owned());
-        assert_eq!(report.unwrap(), directory.join("report.html"));
+        let stored = simulation.store(&scenario, &run, &create().unwrap(), "the command".to_owned());
+        // The judge agrees with the simulator's quick check.
+        let verdict = (run.recorded.report.violation).map_or(Verdict::Valid, |_| Verdict::Invalid);
+        assert_eq!(stored.unwrap().verdict, verdict, "seed {seed}");
+        assert_eq!(directory.metadata().unwrap().permissions().mode() & 0o777, 0o700);
         let again = create().err().unwrap();
         assert!(again.to_string().contains("is not empty"), "{again}");
         let page = std::fs::read_to_string(directory.join("report.html")).unwrap();
@@ -399,27 +327,24 @@ mod tests {
     }
 
     #[test]
-    fn a_violated_invariant_is_a_check_and_the_same_seed_gives_the_same_run() {
-        let is_invariant = |run: &Run| {
-            let checks = &run.summary.checks;
-            checks[0].verdict == Verdict::Invalid && checks[0].checker != workload_adapter::PROPERTY
-        };
+    fn a_broken_invariant_is_listed_and_the_same_seed_gives_the_same_run() {
         let (mut run, page) = (0..200)
             .map(|seed| written("zab", "early-broadcast", None, seed))
-            .find(|(run, _)| is_invariant(run))
+            .find(|(run, _)| run.summary.verdict == Verdict::Invalid)
             .expect("a violation");
-        let check = &run.summary.checks[0];
-        assert_eq!((check.verdict, run.summary.exit_code), (Verdict::Invalid, 1));
+        assert_eq!(run.evidence.extent, Extent::Whole);
+        let listed = &run.summary.violations[0];
+        assert_eq!(
+            (&*listed.check, &*listed.name),
+            ("invariants", "broken invariant: establishment")
+        );
         assert!(
-            run.summary.reason.starts_with(&check.checker),
+            run.summary.reason.starts_with("establishment at n"),
             "{}",
             run.summary.reason
         );
         // It is drawn where it happened, though no operations contradict each other.
-        assert!(
-            page.contains(&format!(r#""findings":[{{"check":"{}""#, check.checker))
-                && !page.contains(r#""moment":null"#)
-        );
+        assert!(page.contains(r#""findings":[{"check":"invariants""#) && !page.contains(r#""moment":null"#));
         let (again, _) = written("zab", "early-broadcast", None, run.summary.seed);
         run.directory.clone_from(&again.directory);
         assert!(

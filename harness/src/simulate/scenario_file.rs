@@ -1,14 +1,32 @@
 //! Scenario files: simulated runs as JSON.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_simulator::Scenario;
+use partita_stored_run::RunFile;
 
-/// Reads a scenario from its file.
+use crate::os::checkout;
+
+/// The file of a simulated run's scenario; or else this path itself, which may be such a file.
+pub(crate) fn find(path: &Path) -> PathBuf {
+    let in_run = Some(RunFile::Scenario.of(path)).filter(|it| it.is_file());
+    in_run.unwrap_or_else(|| path.to_owned())
+}
+
+/// Reads a scenario from its file. If it comes from another [checkout], its host is that of the working directory.
 pub(crate) fn read(file: &Path) -> anyhow::Result<Scenario> {
     let text = std::fs::read_to_string(file).with_context(|| format!("can't read {}", file.display()))?;
-    serde_json::from_str(&text).with_context(|| format!("{} is not a scenario", file.display()))
+    let parsed = serde_json::from_str(&text);
+    let mut scenario: Scenario = parsed.with_context(|| format!("{} is not a scenario", file.display()))?;
+    if let Some(host) = &mut scenario.host {
+        let stored: serde_json::Value = serde_json::from_str(&text)?;
+        let checkout = stored["host"]["checkout"].as_str().map(Path::new);
+        if let Some(found) = checkout::definition(&host.definition, checkout) {
+            host.definition = found;
+        }
+    }
+    Ok(scenario)
 }
 
 /// The contents of a scenario's file.
@@ -19,6 +37,9 @@ pub(crate) fn text(scenario: &Scenario) -> anyhow::Result<String> {
 fn json(scenario: &Scenario) -> anyhow::Result<serde_json::Value> {
     let mut json = serde_json::to_value(scenario)?;
     json["format"] = partita_stored_run::FORMAT.into();
+    if let Some(checkout) = scenario.host.as_ref().and_then(|_| checkout::current()) {
+        json["host"]["checkout"] = serde_json::to_value(checkout)?;
+    }
     // `fault` is a string or an object. These members always have one type, which is easier for other programs.
     for (index, entry) in scenario.schedule.0.iter().enumerate() {
         json["schedule"][index]["name"] = entry.fault.name().into();

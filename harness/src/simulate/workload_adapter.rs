@@ -32,7 +32,7 @@ pub(super) fn all(protocol: ProtocolKind) -> impl Iterator<Item = &'static dyn W
 }
 
 /// Runs the checks of this workload on a history.
-fn check(workload: &dyn Workload, history: &History) -> anyhow::Result<Vec<Analysis>> {
+pub(super) fn check(workload: &dyn Workload, history: &History) -> anyhow::Result<Vec<Analysis>> {
     let check = |name| {
         let model = name_lookup::model(name)?;
         Ok(partita_checker::check(

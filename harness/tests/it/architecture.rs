@@ -393,7 +393,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "text statistics wire",
             "os script",
             "registry verdict",
-            "plan check simulate",
+            "plan check ending simulate",
             "run",
             "reproduce matrix results remote compare serve",
             "search maelstrom",

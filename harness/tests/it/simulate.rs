@@ -1,6 +1,8 @@
 //! `partita simulate`: many seeds, one again, and what becomes of a violation.
 
-use crate::folder::Folder;
+use serde_json::{Value, json};
+
+use crate::folder::{Folder, stored_verdict};
 use crate::longer_runs::{TooLittle, exited_with, until_enough};
 use crate::support::{json, partita, printed};
 
@@ -90,6 +92,44 @@ fn a_guided_search_finds_the_same_on_any_number_of_threads_and_says_how_to_repea
 }
 
 #[test]
+fn a_simulated_run_is_judged_and_replayed_like_any_other() {
+    let home = Folder::new();
+    let exits = |code, line: &str| {
+        let mut command = partita(&Vec::from_iter(line.split(' ')));
+        let output = command.current_dir(&home).output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{line}: {}", printed(&output));
+        printed(&output)
+    };
+    exits(
+        1,
+        "simulate raft --defect stale-reads --guided --until-found --jobs 1 --report found",
+    );
+    let verdict = stored_verdict(&home.path().join("found"));
+    assert_eq!(verdict["violations"][0]["check"], "linearizability");
+    assert!(!exits(1, "check found").contains("did not store all"));
+    exits(1, "replay found");
+    let again = stored_verdict(&home.path().join("runs/latest"));
+    assert_eq!(again["violations"], verdict["violations"]);
+    assert!(exits(254, "replay found --times 3").contains("--times is not for a simulated run"));
+    assert!(exits(254, "replay found --until 1s").contains("--until is not for a simulated run"));
+
+    // With fixed requests and without the bug, it passes and says what it has left out.
+    let file = home.path().join("found/scenario.json");
+    let mut scenario: Value = serde_json::from_slice(&std::fs::read(file).unwrap()).unwrap();
+    let turns = (1..40).map(|it| json!({"at_us": 20_000 * it, "client": 0}));
+    (scenario["turns"], scenario["schedule"]) = (turns.collect(), json!([]));
+    scenario["options"]["defect"] = Value::Null;
+    std::fs::write(home.path().join("fixed.json"), scenario.to_string()).unwrap();
+    exits(0, "replay fixed.json");
+    assert!(exits(0, "check runs/latest").contains("not checked: the recovery"));
+    exits(0, "simulate raft --workload list --seed 1 --faulty 1s --report");
+    assert_eq!(
+        stored_verdict(&home.path().join("runs/latest"))["verdict"],
+        "valid"
+    );
+}
+
+#[test]
 fn calibrate_puts_guided_runs_beside_usual_ones() {
     let calibration = until_enough(|factor| {
         let directory = Folder::new();
@@ -111,7 +151,7 @@ fn calibrate_puts_guided_runs_beside_usual_ones() {
         .collect();
     assert_eq!(found, [("all", 6), ("guided", 6), ("all", 0), ("guided", 0)]);
     assert_eq!(calibration["speedup"]["compared"], 1);
-    assert_eq!(calibration["processes"], serde_json::json!([]));
+    assert_eq!(calibration["processes"], json!([]));
 }
 
 #[test]

@@ -40,8 +40,8 @@ fn operations(run: &Path) -> Vec<String> {
 }
 
 /// Repeats the run in `run`, and asserts that it goes and ends as it did. Returns what the command has printed.
-fn repeated(home: &Folder, line: &str, code: i32) -> Value {
-    let told = result(home, line, &[code]);
+fn repeated(home: &Folder, code: i32) -> Value {
+    let told = result(home, "replay run", &[code]);
     let again = home.path().join(told["run_dir"].as_str().unwrap());
     let original = home.path().join("run");
     assert_eq!(operations(&again), operations(&original), "{told}");
@@ -51,8 +51,6 @@ fn repeated(home: &Folder, line: &str, code: i32) -> Value {
     );
     told
 }
-
-const ON_HOST: &str = "simulate lists.toml --scenario run/scenario.json";
 
 #[test]
 fn a_stored_scenario_of_a_host_has_the_same_finding_and_its_suppression_still_matches() {
@@ -72,12 +70,12 @@ fn a_stored_scenario_of_a_host_has_the_same_finding_and_its_suppression_still_ma
     ] {
         let home = unpacked(&released(&format!("{name}.tar.gz")));
         add_host(&home);
-        let told = repeated(&home, ON_HOST, 1);
+        let told = repeated(&home, 1);
         let groups = told["groups"].as_array().unwrap().iter();
         let cases = groups.map(|it| json!([it["cases"][0]["symptom"], it["cases"][0]["needs"]]));
         assert_eq!(Value::from_iter(cases), json!([[symptom, needs]]));
         add_suppressions(&home);
-        assert_eq!(result(&home, ON_HOST, &[0])["groups"][0]["status"], "known");
+        assert_eq!(result(&home, "replay run", &[0])["groups"][0]["status"], "known");
     }
 }
 
@@ -89,18 +87,38 @@ fn a_stored_scenario_of_a_host_still_passes_if_all_nodes_return_at_once() {
     }
     let home = unpacked(&released("host-passes.tar.gz"));
     add_host(&home);
-    repeated(&home, ON_HOST, 0);
+    repeated(&home, 0);
+}
+
+#[test]
+fn a_run_of_a_host_tests_the_checkout_in_which_it_is_replayed() {
+    if lacks_python() {
+        return;
+    }
+    let (first, second) = (unpacked(&released("host-lost-write.tar.gz")), Folder::new());
+    add_host(&first);
+    let told = result(&first, "replay run", &[1]);
+    let run = first.path().join(told["run_dir"].as_str().unwrap());
+    assert!(run.join("definition.toml").is_file());
+    let replay = format!("replay {}", run.display());
+    // Where there is no such definition, the first one is meant.
+    result(&second, &replay, &[1]);
+    add_host(&second);
+    let host = second.path().join("host.py");
+    let fixed = fs::read_to_string(&host).unwrap().replace("unsynced", "fixed");
+    fs::write(host, fixed).unwrap();
+    result(&second, &replay, &[0]);
+    result(&first, &replay, &[1]);
 }
 
 #[test]
 fn a_stored_scenario_of_a_built_in_protocol_has_the_same_violation() {
-    for (name, protocol, property) in [
-        ("simulated-stale-read", "raft", "linearizability"),
-        ("simulated-invariant", "zab", "establishment"),
+    for (name, property) in [
+        ("simulated-stale-read", "linearizability"),
+        ("simulated-invariant", "establishment"),
     ] {
         let home = unpacked(&released(&format!("{name}.tar.gz")));
-        let line = format!("simulate {protocol} --scenario run/scenario.json --report");
-        assert_eq!(repeated(&home, &line, 1)["violations"][0]["property"], property);
+        assert_eq!(repeated(&home, 1)["violations"][0]["property"], property);
     }
 }
 

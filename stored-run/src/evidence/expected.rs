@@ -27,7 +27,7 @@ pub struct Expected {
     pub is_definition: bool,
     /// Whether that definition also says how the workload's calls are made.
     pub has_users_client: bool,
-    /// Whether the nodes are those of a host in the simulator.
+    /// Whether the nodes ran in the simulator, in a host or as a built-in protocol.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_simulated: bool,
     pub has_leader: bool,
@@ -46,6 +46,9 @@ pub struct Expected {
     pub without_majorities: Option<String>,
     /// Why replicas would go without a comparison, as a clause; `None` if nobody expects one.
     pub without_comparison: Option<String>,
+    /// Why the recovery is not tested, as a clause.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub without_recovery: Option<String>,
     /// Why values were not padded although that was asked for, as a clause.
     pub without_padding: Option<String>,
 }

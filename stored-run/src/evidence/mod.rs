@@ -66,7 +66,7 @@ pub enum Extent {
     Results,
 }
 
-/// What a simulator, or an earlier release, has made of things that the directory may not hold.
+/// What an earlier release has made of things that the directory may not hold.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Results {

@@ -162,7 +162,7 @@ fn upgraded_evidence(
 
 impl Evidence {
     /// The evidence of a run that has stored little but its history and this verdict.
-    pub fn of_results(verdict: &Summary) -> Evidence {
+    fn of_results(verdict: &Summary) -> Evidence {
         let mut evidence = Evidence {
             extent: Extent::Results,
             run: verdict.clone().into(),

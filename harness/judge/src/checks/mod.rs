@@ -242,6 +242,8 @@ pub(super) fn decide(run: &Case<'_>) -> (Summary, Vec<Doubt>) {
     if let Some(tested) = summary.tested.as_mut().filter(|_| !stored.weaknesses.is_empty()) {
         (tested.weakly, tested.why) = (true, stored.weaknesses.clone());
     }
+    // One seed is meant to be short, and to have outages. What a search has tested is said of all its seeds.
+    summary.tested.take_if(|_| expected.is_simulated);
     let facts = facts(run, &summary);
     summary.facts.extend(facts);
     (summary, doubts)

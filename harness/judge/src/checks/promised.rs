@@ -9,7 +9,10 @@ fn promised(run: &Case<'_>) -> impl Iterator<Item = CheckKind> {
     let (expected, liveness) = (&run.evidence.expected, run.evidence.liveness.as_ref());
     let thresholds = &expected.thresholds;
     let own = [
-        (CheckKind::Recovery, !expected.is_sql),
+        (
+            CheckKind::Recovery,
+            !expected.is_sql && expected.without_recovery.is_none(),
+        ),
         (CheckKind::Logs, expected.has_forbidden_logs),
         (
             CheckKind::Outage,

@@ -19,6 +19,9 @@ pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
     if run.evidence.expected.is_sql && recovery.failures.is_empty() && recovery.unproven.is_empty() {
         return None;
     }
+    if let Some(why) = &run.evidence.expected.without_recovery {
+        return Some(CheckOutcome::Skipped(format!("the recovery, since {why}")));
+    }
     if remarks::breach(&run.evidence.nodes.remarks).is_some() {
         return Some(Undecided(
             "not judged, because a node did not keep to the protocol".into(),
@@ -134,7 +137,9 @@ fn recovered(
     }
     let unfollowed = (recovery.without_position.iter())
         .map(|node| format!("{node} never gave a position above 0, so it may not have caught up"));
-    let unread = (!recovery.has_read_all).then(|| "not every final read was answered".to_owned());
+    // A built-in protocol gets no final reads in the simulator.
+    let unread = (!recovery.has_read_all && !expected.is_simulated)
+        .then(|| "not every final read was answered".to_owned());
     Held::new(text, "in", count, "successful operation").skipping(unread.into_iter().chain(unfollowed))
 }
 

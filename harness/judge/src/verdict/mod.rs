@@ -13,7 +13,7 @@ use partita_stored_run::measures::count_faults;
 use partita_stored_run::{CheckKind, CheckResults, EndReason, Outcomes, Rate, Summary, Tested, verdict_of};
 
 /// Fills in the verdict, which follows from its promises, its reason, and the counts.
-pub fn decide(mut summary: Summary, history: &History, checked: CheckResults) -> Summary {
+pub(crate) fn decide(mut summary: Summary, history: &History, checked: CheckResults) -> Summary {
     summary.ended = checked.ended.name().to_owned();
     summary.rate = checked.rate;
     summary.checks = checked.checks;
@@ -81,7 +81,7 @@ pub fn with_causes(error: &anyhow::Error) -> String {
 }
 
 /// The rates of a load that lasted `seconds`. `requested` is 0 if no rate was.
-pub fn rate(requested: f64, invoked: u64, ok: u64, seconds: f64) -> Rate {
+pub(crate) fn rate(requested: f64, invoked: u64, ok: u64, seconds: f64) -> Rate {
     let per_second = |count: u64| {
         if seconds > 0.0 {
             count as f64 / seconds

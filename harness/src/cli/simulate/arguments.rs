@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{anyhow, ensure};
 use clap::Parser;
-use partita_simulator::Options;
+use partita_simulator::{Options, Scenario};
 
 use crate::cli::say;
 use crate::os::jobs;
@@ -20,7 +20,7 @@ use crate::text::units;
 const SEEDS: u64 = 1_000;
 
 /// Arguments of `simulate`.
-#[derive(clap::Args)]
+#[derive(clap::Args, Default)]
 pub(in crate::cli) struct Arguments {
     /// A built-in protocol, the path of a definition with a `[host]`, or `maelstrom` for a node of your own
     pub(super) protocol: String,
@@ -35,7 +35,7 @@ pub(in crate::cli) struct Arguments {
     /// For a definition: a value for one of its variables [default: each seed draws them]
     #[arg(long = "variable", value_name = "NAME=VALUE")]
     pub(super) variables: Vec<String>,
-    /// For a definition: how long to shrink each new finding [default: 20s]
+    /// For a definition: how long to shrink each new finding; all together get three times that [default: 20s]
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
     pub(super) shrink_time: Option<Duration>,
     /// Number of seeds [default: 1000; for a definition, as many as a --time-budget allows]
@@ -118,7 +118,29 @@ pub(in crate::cli) struct Arguments {
     pub(super) quiet: bool,
 }
 
+/// What `replay` and `shrink` ask of the run of a stored scenario.
+pub(in crate::cli) struct Repeat {
+    pub(in crate::cli) runs_dir: PathBuf,
+    pub(in crate::cli) json: bool,
+    /// Only for a host.
+    pub(in crate::cli) shrink_time: Option<Duration>,
+}
+
 impl Arguments {
+    /// Asks for a run of the scenario in this file, with its report.
+    pub(super) fn repeating(file: &Path, scenario: &Scenario, how: Repeat) -> Arguments {
+        let host = scenario.host.as_ref();
+        Arguments {
+            protocol: host.map_or(&scenario.protocol, |it| &it.definition).clone(),
+            scenario: Some(file.to_owned()),
+            report: Some(None),
+            runs_dir: how.runs_dir,
+            json: how.json,
+            shrink_time: how.shrink_time,
+            ..Arguments::default()
+        }
+    }
+
     /// Parses a command line that begins with `simulate`.
     pub(super) fn parse(words: &[String]) -> anyhow::Result<Arguments> {
         #[derive(Parser)]

@@ -26,6 +26,8 @@ use crate::text::units::counted;
 
 /// The default of `--shrink-time`.
 const SHRINK_TIME: Duration = Duration::from_secs(20);
+/// All findings together get that time so often, since one bug can have dozens of signatures.
+const SHRINK_TIMES_MAX: u32 = 3;
 
 /// What a search has come to.
 struct SearchOutcome<'a> {
@@ -37,7 +39,7 @@ struct SearchOutcome<'a> {
     kept: Option<PathBuf>,
 }
 
-pub(in crate::cli) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
+pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let (hosted, scenario) = read(arguments).map_err(Failure::Usage)?;
     let named = arguments.report.as_ref().and_then(Option::as_deref);
     let create = |path| RunDirectory::create(path, &arguments.runs_dir, &hosted.host.name);
@@ -50,6 +52,8 @@ pub(in crate::cli) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     };
     let (signals, _runtime) = Progress::on_own_thread(arguments.quiet, ending)?;
     let is_interrupted = || signals.is_interrupted();
+    let shrink_time =
+        (arguments.shrink_time).unwrap_or(scenario.as_ref().map_or(SHRINK_TIME, |_| Duration::ZERO));
     let search = HostSearch {
         hosted: &hosted,
         driver: arguments.driver(&is_interrupted),
@@ -58,10 +62,8 @@ pub(in crate::cli) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         } else {
             arguments.all_seeds()
         },
-        shrink_time: arguments
-            .shrink_time
-            .unwrap_or(scenario.as_ref().map_or(SHRINK_TIME, |_| Duration::ZERO)),
-        all_shrink_time: Duration::MAX,
+        shrink_time,
+        all_shrink_time: shrink_time.saturating_mul(SHRINK_TIMES_MAX),
         scenarios: Vec::from_iter(scenario),
         runs: &arguments.runs_dir,
     };
@@ -101,26 +103,6 @@ pub(in crate::cli) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         false => print(&outcome.text(arguments)),
     }
     Ok(outcome.judged().0)
-}
-
-/// Repeats the stored run of a host; `None` if this is no such run.
-pub(in crate::cli) fn repeat(run: &Path, options: &[String]) -> Option<Result<Verdict, Failure>> {
-    let file = Some(RunFile::Scenario.of(run))
-        .filter(|it| it.is_file())
-        .unwrap_or(run.into());
-    let scenario = scenario_file::read(&file).ok()?;
-    if let Err(error) = Hosted::of_scenario(&scenario)? {
-        return Some(Err(Failure::Usage(error)));
-    }
-    let words = [
-        "simulate",
-        &scenario.host?.definition,
-        "--scenario",
-        file.to_str()?,
-    ]
-    .map(str::to_owned);
-    let arguments = Arguments::parse(&[&words, options].concat()).map_err(Failure::Usage);
-    Some(arguments.and_then(|it| main(&it)))
 }
 
 /// The definition, and the scenario if one was given.
@@ -171,7 +153,13 @@ fn keep_first(search: &HostSearch<'_>, totals: &Totals, directory: &RunDirectory
         Some(scenario) => Runner::new(hosted).replay(scenario, true)?,
         None => Runner::new(hosted).seed(search.seeds.start, true)?,
     };
-    store::write(&judged, failed.or(judged.cases(hosted).first()), directory).map(drop)
+    store::write(
+        hosted,
+        &judged,
+        failed.or(judged.cases(hosted).first()),
+        directory,
+    )
+    .map(drop)
 }
 
 fn processor_seconds() -> f64 {

@@ -2,19 +2,20 @@
 
 pub(super) mod arguments;
 #[cfg(target_os = "linux")]
-pub(super) mod host;
+mod host;
 #[cfg(target_os = "linux")]
 mod maelstrom;
 mod output;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use anyhow::ensure;
 use partita_checker::Verdict;
 use partita_simulator::{Options, Scenario};
+use partita_stored_run::RunFile;
 
-pub(super) use self::arguments::Arguments;
 pub(crate) use self::arguments::check;
+pub(super) use self::arguments::{Arguments, Repeat};
 pub(super) use self::output::smaller;
 use super::{Failure, last_run, print, print_json, say};
 use crate::os::output::{Kind, Output};
@@ -50,6 +51,15 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         ));
     }
     Ok(job.run()?)
+}
+
+/// Runs the scenario that was read from this file, and keeps the new run.
+#[cfg(target_os = "linux")]
+pub(super) fn repeat(file: &Path, scenario: &Scenario, how: Repeat) -> Result<Verdict, Failure> {
+    if let Some(Err(error)) = crate::search::host::Hosted::of_scenario(scenario) {
+        return Err(Failure::Usage(error));
+    }
+    main(&Arguments::repeating(file, scenario, how))
 }
 
 impl<'a> Job<'a> {
@@ -182,10 +192,11 @@ impl<'a> Job<'a> {
             return Ok(None);
         };
         let command = arguments.command(shown.seed, file);
-        let report = directory.write(simulation.workload, &shown, &run, command)?;
+        simulation.store(&shown, &run, directory, command)?;
+        directory.point_latest()?;
         if directory.is_latest() {
             last_run::remember(&directory.path);
         }
-        Ok(Some(report))
+        Ok(Some(RunFile::Report.of(&std::path::absolute(&directory.path)?)))
     }
 }

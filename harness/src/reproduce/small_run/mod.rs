@@ -6,12 +6,14 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use partita_reports::Report;
 pub(super) use partita_stored_run::cause::SMALL_PLAN;
 use partita_stored_run::cause::{self, Cause, Established};
 use partita_stored_run::secrets::load_hidden;
 use partita_stored_run::{FORMAT, RunFile, SHRUNK_STEPS, Summary};
 
 use super::starts;
+use crate::ending::{self, Hooks, Stage};
 use crate::os::files;
 use crate::os::own_executable::{command, from_here};
 use crate::plan::{Plan, RunRequest};
@@ -44,15 +46,12 @@ pub(super) fn keep(
         if plan.steps.is_some() {
             summary.facts.insert(SHRUNK_STEPS.into(), lines(plan).join("\n"));
         }
-        partita_stored_run::write_verdict(folder, &summary)?;
-        let mut kept = load_hidden(folder)?;
-        kept.messages = traffic::diagram(folder, &kept.summary, &kept.history).or(kept.messages);
-        if let Some(diagram) = &kept.messages {
-            RunFile::Messages.write_json(folder, diagram)?;
+        let history = partita_stored_run::history(folder)?.unwrap_or_default();
+        if let Some(diagram) = traffic::diagram(folder, &summary, &history) {
+            RunFile::Messages.write_json(folder, &diagram)?;
         }
-        let cause = cause_of(&kept, plan, passed)?;
-        RunFile::Cause.write_pretty(folder, &cause)?;
-        anyhow::Ok(partita_reports::write_loaded(&kept)?)
+        ending::end(folder, Stage::Decided(summary), &WithCause { plan, passed })?;
+        anyhow::Ok(RunFile::Report.of(folder))
     };
     let report = write().inspect_err(|_| drop(partita_stored_run::remove_scratch(folder)))?;
     if let Some(original) = folder.parent().filter(|it| RunFile::Report.of(it).is_file()) {
@@ -60,6 +59,20 @@ pub(super) fn keep(
         let _ = load_hidden(original).and_then(|it| partita_reports::write_loaded(&it));
     }
     Ok(report)
+}
+
+/// Adds the cause of the violation to the report of a kept run.
+struct WithCause<'a> {
+    plan: &'a Plan,
+    passed: &'a BTreeMap<u64, Vec<PathBuf>>,
+}
+
+impl Hooks for WithCause<'_> {
+    fn render(&self, report: &Report<'_>) -> anyhow::Result<()> {
+        RunFile::Cause.write_pretty(&report.directory, &cause_of(report, self.plan, self.passed)?)?;
+        // A report reads the cause when it is made.
+        Ok(partita_reports::write_loaded(report).map(drop)?)
+    }
 }
 
 fn cause_of(

@@ -9,7 +9,7 @@ use anyhow::Context;
 use partita_checker::Verdict;
 use partita_history::History;
 use partita_reports::Report;
-use partita_stored_run::{Run, RunFile, Summary};
+use partita_stored_run::{RunFile, Summary};
 
 use super::{message_diagram, used_files};
 use crate::run::cluster::setup::RunContext;
@@ -20,42 +20,22 @@ use crate::run::observe::phase_timings::PhaseTimer;
 /// Prints a warning, if there is an error.
 pub(crate) type Warn<'a> = &'a dyn Fn(anyhow::Result<()>);
 
-/// Draws the last messages, and loads as much of the run as can be read.
-pub(crate) fn load(directory: &Path, summary: Summary, history: History, warn: Warn<'_>) -> Run {
-    let draw = || match message_diagram::diagram(directory, &summary, &history)
-        .context("can't draw the messages")?
-    {
+/// Draws the last messages.
+pub(super) fn draw(directory: &Path, summary: &Summary, history: &History) -> anyhow::Result<()> {
+    match message_diagram::diagram(directory, summary, history).context("can't draw the messages")? {
         Some(diagram) => Ok(RunFile::Messages.write_json(directory, &diagram)?),
         None => Ok(()),
-    };
-    warn(draw());
-    let mut run = verdict_only(directory, &summary);
-    let loaded = partita_stored_run::load_judged(directory, summary, history).map(|loaded| run = loaded);
-    warn(loaded.context("the report has nothing but the verdict"));
-    if let Some(note) = partita_reports::no_failover(&run) {
-        run.summary.facts.insert("failover".to_owned(), note);
-    }
-    run
-}
-
-/// The run with nothing but its summary.
-pub(crate) fn verdict_only(directory: &Path, summary: &Summary) -> Run {
-    Run {
-        directory: directory.to_owned(),
-        summary: summary.clone(),
-        judged: true,
-        ..Run::default()
     }
 }
 
 /// Writes the reports while the nodes' data is tidied up. `report` times the former.
-pub(crate) fn write(
+pub(super) fn write(
     context: &RunContext<'_>,
     run: &Report<'_>,
-    report: PhaseTimer,
+    report: Option<PhaseTimer>,
     keep_data: bool,
     warn: Warn<'_>,
-) {
+) -> anyhow::Result<()> {
     let times = &context.times;
     std::thread::scope(|scope| {
         let tidied = scope.spawn(|| {
@@ -65,14 +45,11 @@ pub(crate) fn write(
         if !is_plain_pass(&run.summary) {
             warn(used_files::record(context).context("can't record the checksums of the programs"));
         }
-        warn(
-            run.write_and_pack(|| times.lap("packing"))
-                .map(drop)
-                .context("can't write the report"),
-        );
+        let written = run.write_and_pack(|| times.lap("packing"));
         drop(report);
         warn(tidied.join().unwrap_or_else(|panic| resume_unwind(panic)));
-    });
+        Ok(written.map(drop)?)
+    })
 }
 
 /// Whether nobody will want to look at the nodes' data.

@@ -1,19 +1,22 @@
-//! From the judge's verdict to the finished directory. This is the only place where a run writes its own verdict.
+//! Tells the verdict of a real run, makes the repeats that it needs, and hands the run to the [ending](crate::ending).
 //!
 //! The verdict is stored and told first. It then stands whatever happens, so later errors are only warnings.
+
+use std::cell::Cell;
 
 use anyhow::Context;
 use partita_checker::Verdict;
 use partita_checker::findings::Findings;
 use partita_history::History;
 use partita_reports::Report;
-use partita_stored_run::secrets::{Secrets, load_hidden};
 use partita_stored_run::{LONG_LOGS, Summary, times};
 
 use super::after_verdict;
 use super::judging::Judging;
+use crate::ending::{self, Ended, Hooks, Stage};
 use crate::run::cluster::setup::RunContext;
 use crate::run::directory;
+use crate::run::observe::phase_timings::PhaseTimer;
 use crate::run::virtual_time::departures::{self, Departures};
 use crate::verdict;
 
@@ -66,6 +69,7 @@ impl Conclusion<'_> {
         if let Some(text) = departures.describe().filter(|_| ran.judging.is_ok()) {
             run.facts.note(departures::FACT, text);
         }
+        // The repeats may take long, and be interrupted.
         self.warn(partita_stored_run::close_logs(&run.directory).context("can't hide secrets in the logs"));
         let judging = ran.judging.map_err(|error| departures.add_to(error));
         let (summary, judged) = match judging.and_then(|it| it.map(|it| self.settle(it)).transpose()) {
@@ -73,7 +77,7 @@ impl Conclusion<'_> {
             Ok(None) => (ran.summary, None),
             Err(error) => {
                 // The first error is the one to fix; that the report fails too is a consequence.
-                let _ = self.report(self.with_all_facts(verdict::fail(ran.summary, &error)), None);
+                let _ = self.end(verdict::fail(ran.summary, &error), None);
                 return Err(error);
             }
         };
@@ -85,12 +89,7 @@ impl Conclusion<'_> {
                 run.facts.note(LONG_LOGS, note);
             }
         }
-        self.warn(partita_stored_run::seal(&run.directory).map_err(Into::into));
-        let summary = self.with_all_facts(summary);
-        match judged {
-            Some(_) if self.no_report => self.without_report(summary),
-            judged => self.report(summary, judged),
-        }
+        self.end(summary, judged)
     }
 
     /// Tells the verdict as soon as no repeat can change it, and returns it with its explanation.
@@ -98,7 +97,7 @@ impl Conclusion<'_> {
         let early = self.run.facts.added_to(judging.verdict.summary.clone());
         let must_wait = self.repeats.may_decide(&early);
         match must_wait {
-            true => self.store(&early)?,
+            true => ending::store_verdict(&self.run.directory, &early)?,
             false => self.announce(&early)?,
         }
         let (explained, history) = self.run.runtime.block_on(judging.finish(self.run))?;
@@ -111,11 +110,10 @@ impl Conclusion<'_> {
     }
 
     fn announce(&self, summary: &Summary) -> anyhow::Result<()> {
-        let mut run = after_verdict::verdict_only(&self.run.directory, summary);
-        Secrets::of(&run).hide_in_run(&mut run);
+        let early = Ended::of_verdict(&self.run.directory, summary);
         // A full disk must not cost the user the verdict.
-        let stored = self.store(&run.summary);
-        self.audience.on_verdict(&Report::new(&run, &[]));
+        let stored = early.store_verdict();
+        self.audience.on_verdict(&early.report());
         stored?;
         self.run.progress.on_terminal(match summary.verdict {
             Verdict::Invalid => "still to come: the explanation, the report",
@@ -124,67 +122,80 @@ impl Conclusion<'_> {
         Ok(())
     }
 
-    fn store(&self, summary: &Summary) -> anyhow::Result<()> {
-        Ok(partita_stored_run::write_verdict(&self.run.directory, summary)?)
-    }
-
     fn warn(&self, done: anyhow::Result<()>) {
         done.err().iter().for_each(|error| self.audience.warn(error));
     }
 
-    fn with_all_facts(&self, summary: Summary) -> Summary {
-        self.run.facts.note("time taken", times(&self.run.times.phases()));
-        self.run.facts.added_to(summary)
-    }
-
-    fn without_report(&self, summary: Summary) -> anyhow::Result<Summary> {
-        let mut run = after_verdict::verdict_only(&self.run.directory, &summary);
-        Secrets::of(&run).hide_in(&mut run.summary);
-        self.store(&run.summary)?;
-        // Files that can't be removed stay, as at the end of any run.
-        let _ = after_verdict::tidy_up(&run.directory, summary.verdict == Verdict::Invalid);
-        self.audience.on_end(&Report::new(&run, &[]));
-        Ok(run.summary)
-    }
-
-    /// Writes the reports. There is a history if the run was judged, and its verdict has then been told.
-    fn report(&self, summary: Summary, judged: Option<(History, Vec<Findings>)>) -> anyhow::Result<Summary> {
-        let (lap, directory) = (self.run.times.lap("report"), &self.run.directory);
-        let (stored, warn) = (self.store(&summary), |done| self.warn(done));
-        let (mut run, findings) = match judged {
-            Some((history, mut findings)) => {
-                warn(stored);
-                let mut run = after_verdict::load(directory, summary, history, &warn);
-                let secrets = Secrets::of(&run);
-                if secrets.hide_in_run(&mut run) {
-                    secrets.hide_in(&mut findings);
-                }
-                // If the explanation failed there are none; without the file, a later report makes them.
-                if !findings.is_empty() {
-                    warn(
-                        partita_stored_run::write_findings(directory, &findings)
-                            .context("can't store the findings"),
-                    );
-                }
-                (run, findings)
-            }
-            None => {
-                stored?;
-                let mut run = load_hidden(directory)?;
-                // Also without a verdict, the user must learn what was done to the system.
-                run.summary = verdict::with_counts(run.summary, &run.history);
-                self.audience.on_verdict(&Report::new(&run, &[]));
-                let findings = run.findings().0;
-                (run, findings)
-            }
+    /// There is a history if the run was judged, and its verdict has then been told.
+    fn end(&self, summary: Summary, judged: Option<(History, Vec<Findings>)>) -> anyhow::Result<Summary> {
+        let RunContext {
+            directory,
+            facts,
+            times: timings,
+            ..
+        } = self.run;
+        facts.note("time taken", times(&timings.phases()));
+        let (summary, is_told) = (facts.added_to(summary), judged.is_some());
+        let stage = match judged {
+            Some((history, findings)) => Stage::Judged(summary, history, findings),
+            None => Stage::Decided(summary),
         };
-        let report = Report::new(&run, &findings);
-        self.audience.on_explanation(&report);
-        self.run.progress.on_terminal(STILL_TO_COME);
-        after_verdict::write(self.run, &report, lap, self.keep_data, &warn);
-        run.summary.phases = self.run.times.phases();
-        warn(self.store(&run.summary));
-        self.audience.on_end(&Report::new(&run, &findings));
-        Ok(run.summary)
+        let hooks = RealRun {
+            conclusion: self,
+            is_told,
+            lap: Cell::default(),
+        };
+        hooks.lap.set(hooks.wants_report().then(|| timings.lap("report")));
+        let mut ended = ending::end(directory, stage, &hooks)?;
+        if hooks.wants_report() {
+            ended.run.summary.phases = timings.phases();
+            self.warn(ended.store_verdict());
+        } else {
+            // Files that can't be removed stay, as at the end of any run.
+            let _ = after_verdict::tidy_up(directory, ended.run.summary.verdict == Verdict::Invalid);
+        }
+        self.audience.on_end(&ended.report());
+        Ok(ended.run.summary)
+    }
+}
+
+/// What a real run adds to its ending.
+struct RealRun<'a> {
+    conclusion: &'a Conclusion<'a>,
+    /// Whether the audience has the verdict.
+    is_told: bool,
+    /// Times the report.
+    lap: Cell<Option<PhaseTimer>>,
+}
+
+impl Hooks for RealRun<'_> {
+    fn wants_report(&self) -> bool {
+        !self.conclusion.no_report || !self.is_told
+    }
+
+    fn illustrate(&self, summary: &Summary, history: &History) -> anyhow::Result<()> {
+        after_verdict::draw(&self.conclusion.run.directory, summary, history)
+    }
+
+    fn render(&self, report: &Report<'_>) -> anyhow::Result<()> {
+        let Conclusion {
+            run,
+            audience,
+            keep_data,
+            ..
+        } = *self.conclusion;
+        if !self.is_told {
+            audience.on_verdict(&Report::new(report, &[]));
+        }
+        audience.on_explanation(report);
+        run.progress.on_terminal(STILL_TO_COME);
+        after_verdict::write(run, report, self.lap.take(), keep_data, &|done| {
+            self.conclusion.warn(done);
+        })
+    }
+
+    fn tolerate(&self, error: anyhow::Error) -> anyhow::Result<()> {
+        self.conclusion.audience.warn(&error);
+        Ok(())
     }
 }

@@ -3,7 +3,8 @@
 //! - [`teardown`] records how the nodes were found, and stops them. [`store_evidence`] stores all that was seen.
 //! - [`judging`] waits for the judge, and [`last_look`] has the order of what follows the verdict.
 //! - [`diagnostics`] and [`crash_choice`] keep the logs and disks that show the cause of a violation.
-//! - [`conclusion`] stores and tells the verdict, and [`after_verdict`] writes the reports, with the [`message_diagram`] and the list of [`used_files`].
+//! - [`conclusion`] tells the verdict, and hands the run to the [ending](crate::ending).
+//! - [`after_verdict`] adds to that the [`message_diagram`] and the list of [`used_files`], and tidies up.
 
 pub(crate) mod after_verdict;
 pub(crate) mod conclusion;

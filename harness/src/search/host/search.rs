@@ -200,7 +200,7 @@ impl HostSearch<'_> {
         let directory = RunDirectory::create(None, self.runs, &self.hosted.host.name)?;
         example.saved_plan = scenario_file::text(&judged.scenario)?;
         (example.run, example.plan) = (directory.path.clone(), RunFile::Scenario.name().into());
-        store::write(&judged, Some(&example), &directory)?;
+        store::write(self.hosted, &judged, Some(&example), &directory)?;
         Ok((example, directory))
     }
 }

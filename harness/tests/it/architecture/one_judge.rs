@@ -31,12 +31,27 @@ fn harness_files_with(matches: fn(&[&str]) -> bool) -> Vec<String> {
 #[test]
 fn only_the_judge_makes_the_verdict_of_a_run() {
     let decides = |it: &[&str]| matches!(it, ["verdict", "::", "decide" | "weigh"]);
-    assert_eq!(
-        harness_files_with(decides),
-        ["judge/checks/mod", "judge/lib", "simulate/run_directory"]
-    );
+    assert_eq!(harness_files_with(decides), ["judge/checks/mod", "judge/lib"]);
     let judges = |it: &[&str]| matches!(it, ["judge", "::", "judge"]);
     assert_eq!(harness_files_with(judges), ["check/of_run", "run/finish/judging"]);
+}
+
+#[test]
+fn only_one_function_writes_a_verdict() {
+    for folder in ["harness/src", JUDGE, "reports/src", "stored-run/src"] {
+        for file in files_with(folder, |_| true) {
+            let text = fs::read_to_string(root().join(folder).join(format!("{file}.rs"))).unwrap();
+            let code = product_code(&text);
+            let writes = ["write_verdict(", "Verdict.write"].map(|it| code.matches(it).count());
+            let expected = match (folder, &*file) {
+                ("harness/src", "ending") => [1, 0],
+                // It defines that function.
+                ("stored-run/src", "write") => [1, 1],
+                _ => [0, 0],
+            };
+            assert_eq!(writes, expected, "{folder}/{file}: hand the run to `ending::end`");
+        }
+    }
 }
 
 #[test]

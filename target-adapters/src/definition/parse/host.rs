@@ -12,6 +12,8 @@ use partita_target::Variable;
 pub struct Host {
     /// The name of the definition.
     pub name: String,
+    /// The text of the definition, which means the same in any directory.
+    pub copy: String,
     /// The program and its arguments.
     pub command: Vec<String>,
     /// Where it runs.
@@ -48,7 +50,9 @@ pub(crate) fn read(path: &Path, text: &str, variant: Option<&str>) -> Result<Opt
             })?;
     let limit = (host.recovery_limit.clone()).or(tables.cluster.recovery_limit.clone());
     let name = source.name(&tables)?;
+    let folder = source.folder(&tables).display().to_string();
     Ok(Some(Host {
+        copy: source.copy(&tables, &name, &folder, variants.chosen.clone()),
         name: variants
             .chosen
             .map_or(name.clone(), |variant| format!("{name}-{variant}")),
