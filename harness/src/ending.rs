@@ -9,7 +9,7 @@ use anyhow::Context;
 use partita_checker::findings::Findings;
 use partita_history::History;
 use partita_reports::Report;
-use partita_stored_run::secrets::Secrets;
+use partita_stored_run::secrets;
 use partita_stored_run::{Run, Summary};
 
 use crate::check::judge_as_it_was;
@@ -83,7 +83,7 @@ pub(crate) fn end(directory: &Path, stage: Stage, hooks: &dyn Hooks) -> anyhow::
     if let Some((history, _)) = judged.as_ref().filter(|_| hooks.wants_report()) {
         attempt(hooks.illustrate(&summary, history))?;
     }
-    attempt(partita_stored_run::close_logs(directory).context("can't hide secrets in the logs"))?;
+    attempt(secrets::close(directory).context("can't hide secrets in the logs"))?;
     attempt(partita_stored_run::seal(directory).map_err(Into::into))?;
     if !hooks.wants_report() {
         return Ok(Ended::of_verdict(directory, &summary));

@@ -1,209 +1,177 @@
-//! The one way by which files leave a run: bug reports, `serve` and the artifacts of CI all get their copies here.
-//!
-//! Each byte of a secret becomes a `*`. A file keeps its length, because the manifest lists that, and other files give times to offsets.
+//! Copies a run, a hunt or a matrix run without its secrets, as the artifacts of CI need it.
 
-use std::fs::{self, File, Permissions};
-use std::io::{self, BufReader, Read, Seek, SeekFrom};
-use std::os::unix::fs::{FileExt as _, PermissionsExt as _};
-use std::path::Path;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
 
-use flate2::Compression;
-use flate2::write::GzEncoder;
-use partita_history::format::decompressed;
-use rustix::fs::seek;
-use rustix::io::Errno;
+use partita_secrets::Secrets;
 
-use crate::secrets::Secrets;
-use crate::write::OWNER_ONLY;
-use crate::{DIAGNOSTICS_FOLDER, LoadError, NODES, looks_like_run};
+use crate::secrets::{self, copy_file};
+use crate::{LoadError, RunFile, looks_like_run};
 
-/// How much of a file is searched at once, in bytes.
-const PIECE: usize = 1 << 20;
-/// So many zeros become a hole: the logs of stores are preallocated.
-const HOLE: usize = 4 << 10;
+/// The folder in which a hunt or a matrix run has its runs. Users link it to a larger disk.
+const RUNS: &str = "runs";
 
-/// Copies a run, a hunt or a matrix run into an empty directory, without its secrets and without links.
+/// A file or a folder that a copy lacks.
+#[derive(Debug, thiserror::Error)]
+#[error("`{}` is left out, since {why}", path.display())]
+pub struct LeftOut {
+    pub path: PathBuf,
+    pub why: Why,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Why {
+    #[error("it can't be read: {0}")]
+    Unreadable(io::Error),
+    #[error("it is a link; export what it leads to by itself")]
+    Link,
+    #[error("its secrets can't be told without its {}; put that file back", .0.name())]
+    Lacks(RunFile),
+    #[error(
+        "its run has not ended, so it may still have the secret in {}; export with that in the environment",
+        .0.join(" and ")
+    )]
+    Unmasked(Vec<String>),
+}
+
+/// Copies a run, a hunt or a matrix run into an empty directory, without its secrets and without links. Returns what it has left out.
 ///
 /// # Errors
-/// When a file can't be read or written.
-pub fn export(from: &Path, to: &Path) -> Result<(), LoadError> {
-    copy_folder(from, to, &Secrets::within(from), !looks_like_run(from))
+/// When the copy can't be written.
+pub fn export(from: &Path, to: &Path) -> Result<Vec<LeftOut>, LoadError> {
+    let (mut copier, link) = (Copier::default(), from.join(RUNS));
+    // The copy must not be copied again.
+    let is_apart = |it: &PathBuf| {
+        ![from, to]
+            .iter()
+            .any(|inner| inner.canonicalize().is_ok_and(|inner| inner.starts_with(it)))
+    };
+    copier.followed = link
+        .canonicalize()
+        .ok()
+        .filter(|it| it.is_dir() && is_apart(it))
+        .map(|_| link);
+    let mut outer = Secrets::default();
+    if !looks_like_run(from) {
+        let linked = copier.followed.iter().filter(|it| it.is_symlink());
+        outer = secrets::within(from);
+        linked.for_each(|it| outer.extend(secrets::within(it).iter().cloned()));
+    }
+    copier.folder(from, to, Some(&outer), false)?;
+    Ok(copier.left_out)
 }
 
 /// Copies a run into an empty directory of the same user, with its secrets but without links.
 ///
 /// # Errors
-/// As [`export`].
+/// When a file can't be read or written.
 pub fn copy(from: &Path, to: &Path) -> Result<(), LoadError> {
-    copy_folder(from, to, &Secrets::default(), false)
+    let mut copier = Copier::default();
+    copier.folder(from, to, None, true)?;
+    match copier.left_out.pop() {
+        Some(LeftOut {
+            path,
+            why: Why::Unreadable(source),
+        }) => Err(LoadError::Io { path, source }),
+        _ => Ok(()),
+    }
 }
 
-/// If the folder `has_runs`, each of them has secrets of its own.
-fn copy_folder(from: &Path, to: &Path, secrets: &Secrets, has_runs: bool) -> Result<(), LoadError> {
-    for entry in fs::read_dir(from).map_err(LoadError::io(from))? {
-        let (kind, entry) = entry
-            .and_then(|it| Ok((it.file_type()?, it)))
-            .map_err(LoadError::io(from))?;
-        let (from, to) = (entry.path(), to.join(entry.file_name()));
-        if kind.is_dir() {
-            fs::create_dir(&to).map_err(LoadError::unwritable(&to))?;
-            match has_runs && looks_like_run(&from) {
-                true => export(&from, &to)?,
-                false => copy_folder(&from, &to, secrets, has_runs)?,
-            }
-        } else if kind.is_file() {
-            let file = File::open(&from).map_err(LoadError::io(&from))?;
-            let copied = File::create_new(&to).and_then(|it| secrets.copy_file(file, &it));
-            copied.map_err(LoadError::unwritable(&to))?;
-        }
-    }
-    Ok(())
+#[derive(Default)]
+struct Copier {
+    /// The only link that is followed.
+    followed: Option<PathBuf>,
+    left_out: Vec<LeftOut>,
 }
 
-impl Secrets {
-    /// A copy of a file without these secrets. It has no name, so nothing is left of it once it is closed.
-    ///
-    /// # Errors
-    /// When the file can't be read, or the copy can't be written.
-    pub fn masked(&self, file: File) -> io::Result<File> {
-        let mut copy = tempfile::tempfile()?;
-        self.copy_file(file, &copy)?;
-        copy.rewind().map(|()| copy)
+impl Copier {
+    fn leave_out(&mut self, path: &Path, why: Why) {
+        let path = path.to_owned();
+        self.left_out.push(LeftOut { path, why });
     }
 
-    /// Everyone may read the copy. A compressed file with a secret is unpacked, masked, and packed with gzip.
-    fn copy_file(&self, mut from: File, to: &File) -> io::Result<()> {
-        let about = from.metadata()?;
-        if let Some(mut content) = self.masked_content(&from)? {
-            let mut packed = GzEncoder::new(to, Compression::default());
-            io::copy(&mut content, &mut packed)?;
-            packed.finish()?;
-        } else {
-            // No secret reaches into a hole.
-            let mut end = 0;
-            loop {
-                let start = match seek(&from, rustix::fs::SeekFrom::Data(end)) {
-                    Err(Errno::NXIO) => break,
-                    start => start?,
-                };
-                end = seek(&from, rustix::fs::SeekFrom::Hole(start))?;
-                from.seek(SeekFrom::Start(start))?;
-                self.copy_bytes((&from).take(end - start), to, start)?;
-            }
-            to.set_len(end.max(about.len()))?;
+    /// `secrets` are those of the folders around it. Without any, all is copied as it is.
+    fn folder(
+        &mut self,
+        from: &Path,
+        to: &Path,
+        secrets: Option<&Secrets>,
+        is_in_run: bool,
+    ) -> Result<(), LoadError> {
+        let is_run = secrets.is_some() && looks_like_run(from);
+        if let Some(file) = is_run.then(|| lacking_input(from)).flatten() {
+            self.leave_out(from, Why::Lacks(file));
+            return Ok(());
         }
-        to.set_permissions(Permissions::from_mode(0o644 | about.permissions().mode() & 0o111))?;
-        to.set_modified(about.modified()?)
-    }
-
-    /// What a compressed file holds, if that had a secret.
-    fn masked_content(&self, file: &File) -> io::Result<Option<File>> {
-        let mut magic = [0; 2];
-        if self.is_empty()
-            || file.read_at(&mut magic, 0)? < 2
-            || !matches!(magic, [0x1f, 0x8b] | [0x28, 0xb5])
-        {
-            return Ok(None);
+        let entries = fs::read_dir(from).and_then(|all| {
+            all.map(|it| it.and_then(|it| Ok((it.file_type()?, it))))
+                .collect()
+        });
+        let entries: Vec<_> = entries.unwrap_or_else(|error| {
+            self.leave_out(from, Why::Unreadable(error));
+            Vec::new()
+        });
+        let own = secrets.filter(|_| is_run && !is_in_run);
+        let own = own.map(|outer| outer.with(secrets::within(from).iter().cloned()));
+        let (secrets, is_in_run) = (own.as_ref().or(secrets), is_in_run || is_run);
+        let unmasked = is_run
+            .then(|| secrets::unmasked_variables(from))
+            .unwrap_or_default();
+        for (kind, entry) in entries {
+            let (from, to) = (entry.path(), to.join(entry.file_name()));
+            if kind.is_dir() && !unmasked.is_empty() && !looks_like_run(&from) {
+                self.leave_out(&from, Why::Unmasked(unmasked.clone()));
+            } else if kind.is_dir() || !is_in_run && self.followed.as_ref() == Some(&from) {
+                fs::create_dir(&to).map_err(LoadError::unwritable(&to))?;
+                self.folder(&from, &to, secrets, is_in_run)?;
+            } else if kind.is_file() && !(is_run && entry.file_name() == RunFile::Secrets.name()) {
+                self.file(&from, &to, secrets.unwrap_or(&Secrets::default()))?;
+            } else if kind.is_symlink() && !is_in_run && entry.file_name() != "latest" {
+                // The links in a run are its nodes' own.
+                self.leave_out(&from, Why::Link);
+            }
         }
-        let mut content = tempfile::tempfile()?;
-        let has_any = self.copy_bytes(
-            UpToDamage(decompressed(BufReader::new(file.try_clone()?))?),
-            &content,
-            0,
-        )?;
-        content.rewind()?;
-        Ok(has_any.then_some(content))
+        Ok(())
     }
 
-    /// Writes them from `start` on. Returns whether there was a secret.
-    fn copy_bytes(&self, from: impl Read, to: &File, start: u64) -> io::Result<bool> {
-        let (mut has_any, mut length) = (false, start);
-        self.each_piece(from, |at, piece, is_masked| {
-            let at = start + at;
-            (has_any, length) = (has_any || is_masked, at + piece.len() as u64);
-            let parts = (at..).step_by(HOLE).zip(piece.chunks(HOLE));
-            let mut written = parts.filter(|it| it.1 != &[0; HOLE][..it.1.len()]);
-            written.try_for_each(|(at, part)| to.write_all_at(part, at))
-        })?;
-        to.set_len(length).map(|()| has_any)
-    }
-
-    /// Masks a stream. `take` gets the offset of each piece, its bytes, and whether they had a secret.
-    fn each_piece(
-        &self,
-        mut from: impl Read,
-        mut take: impl FnMut(u64, &[u8], bool) -> io::Result<()>,
-    ) -> io::Result<()> {
-        // A secret may lie across two pieces, so the window also has what comes before and after.
-        let (mut window, mut before, mut at) = (Vec::new(), 0, 0);
-        loop {
-            let wanted = PIECE + 2 * self.reach();
-            let is_last = from.by_ref().take(wanted as u64).read_to_end(&mut window)? < wanted;
-            let end = window.len() - if is_last { 0 } else { self.reach() };
-            let mut masked = window.clone();
-            for place in self.places(&window) {
-                masked[place].fill(b'*');
+    fn file(&mut self, from: &Path, to: &Path, secrets: &Secrets) -> Result<(), LoadError> {
+        let copy = File::create_new(to).map_err(LoadError::unwritable(to))?;
+        let is_full = |it: &io::Error| matches!(it.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded);
+        match File::open(from).and_then(|it| copy_file(secrets, &it, &copy)) {
+            Err(error) if is_full(&error) => Err(LoadError::unwritable(to)(error)),
+            Err(error) => {
+                self.leave_out(from, Why::Unreadable(error));
+                fs::remove_file(to).map_err(LoadError::unwritable(to))
             }
-            take(
-                at,
-                &masked[before..end],
-                masked[before..end] != window[before..end],
-            )?;
-            if is_last {
-                return Ok(());
-            }
-            (at, before) = (at + (end - before) as u64, self.reach());
-            window.drain(..end - before);
+            Ok(()) => Ok(()),
         }
     }
 }
 
-/// Reads as much of a compressed file as can be unpacked: a file that is cut still gives away what it has.
-struct UpToDamage<R>(R);
-
-impl<R: Read> Read for UpToDamage<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        Ok(self.0.read(buffer).unwrap_or(0))
-    }
-}
-
-/// Leaves the logs of a run whose nodes have ended to their owner alone, and overwrites the secrets of the environment in them. A later
-/// report or export may be made without that environment, and could not know them.
-///
-/// # Errors
-/// When a log can't be changed.
-pub fn close_logs(run: &Path) -> Result<(), LoadError> {
-    let secrets = Secrets::given(run).of_environment();
-    let entries = |folder: &Path| fs::read_dir(folder).into_iter().flatten().flatten();
-    let nodes = entries(&run.join(NODES)).filter(|it| it.file_type().is_ok_and(|it| it.is_dir()));
-    let files = nodes.flat_map(|it| entries(&it.path()).chain(entries(&it.path().join(DIAGNOSTICS_FOLDER))));
-    for log in files.filter(|it| it.file_type().is_ok_and(|it| it.is_file())) {
-        let close = || {
-            fs::set_permissions(log.path(), Permissions::from_mode(OWNER_ONLY))?;
-            if secrets.is_empty() {
-                return Ok(());
-            }
-            let file = File::options().read(true).write(true).open(log.path())?;
-            secrets.each_piece(&file, |at, piece, is_masked| match is_masked {
-                true => file.write_all_at(piece, at),
-                false => Ok(()),
-            })
-        };
-        close().map_err(LoadError::unwritable(&log.path()))?;
-    }
-    Ok(())
+/// A file that tells the run's secrets, and that is gone or can't be read.
+fn lacking_input(run: &Path) -> Option<RunFile> {
+    let read = |it: RunFile| fs::read(it.find(run)?).ok();
+    let naming = [RunFile::Manifest, RunFile::Plan].into_iter().filter_map(read);
+    let naming = String::from_utf8_lossy(&Vec::from_iter(naming.flatten())).into_owned();
+    let is_needed = |it: RunFile| it.is_in(run) || naming.contains(&format!("\"{}\"", it.name()));
+    let inputs = [
+        RunFile::Definition,
+        RunFile::Plan,
+        RunFile::Scenario,
+        RunFile::Secrets,
+    ];
+    inputs.into_iter().find(|&it| is_needed(it) && read(it).is_none())
 }
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::MetadataExt as _;
-
     use super::*;
-    use crate::{RunFile, compression, seal};
+    use crate::{compression, seal};
 
     const DEFINITION: &str = "token = 'Made\\Up1Token'\nurl = 'postgres://postgres:postgres@db'\n";
 
-    fn run_in(folder: &Path) -> std::path::PathBuf {
+    fn run_in(folder: &Path) -> PathBuf {
         let run = folder.join("runs/a");
         fs::create_dir_all(run.join("nodes/n1/data")).unwrap();
         RunFile::Definition.write(&run, DEFINITION).unwrap();
@@ -232,7 +200,7 @@ mod tests {
         seal(&run).unwrap();
         compression::pack(&run).unwrap();
 
-        export(from.path(), to.path()).unwrap();
+        assert!(export(from.path(), to.path()).unwrap().is_empty());
         let (run, read) = (to.path().join("runs/a"), |it| {
             fs::read_to_string(to.path().join(it)).unwrap()
         });
@@ -252,20 +220,59 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_between_two_pieces_is_masked_and_zeros_take_no_room() {
-        let home = tempfile::tempdir().unwrap();
-        let (run, secret) = (run_in(home.path()), b"Made\\Up1Token");
-        let (secrets, path) = (Secrets::within(&run), run.join("nodes/n1/data/wal"));
-        for at in (PIECE + secrets.reach() - 14..).take(16) {
-            let mut bytes = vec![0; 3 * PIECE];
-            bytes[at..at + secret.len()].copy_from_slice(secret);
-            fs::write(&path, bytes).unwrap();
-            let (mut copy, mut found) = (secrets.masked(File::open(&path).unwrap()).unwrap(), Vec::new());
-            copy.read_to_end(&mut found).unwrap();
-            let mut expected = vec![0; 3 * PIECE];
-            expected[at..at + secret.len()].fill(b'*');
-            assert!(found == expected, "{at}");
-            assert!(copy.metadata().unwrap().blocks() * 512 < PIECE as u64);
+    fn linked_runs_are_exported_and_what_is_left_out_is_named() {
+        let (home, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let (from, run) = (home.path().join("hunt"), run_in(home.path()));
+        fs::create_dir(&from).unwrap();
+        for link in ["runs", "other"] {
+            std::os::unix::fs::symlink("../runs", from.join(link)).unwrap();
         }
+        fs::write(from.join("summary.md"), "Made\\Up1Token Made2Up").unwrap();
+        fs::write(from.join("corpus.json"), r#"{"drawn":["password=Made2Up"]}"#).unwrap();
+        RunFile::Secrets
+            .write(&run, "{\"variable\":\"GONE_TOKEN\"}\n")
+            .unwrap();
+        let lacking = home.path().join("runs/b");
+        fs::create_dir(&lacking).unwrap();
+        RunFile::Plan
+            .write(&lacking, "target = \"definition.toml\"")
+            .unwrap();
+
+        let mut left_out = export(&from, to.path()).unwrap();
+        left_out.sort_by_key(|it| it.path.clone());
+        let paths = Vec::from_iter(left_out.iter().map(|it| it.path.strip_prefix(&from).unwrap()));
+        assert_eq!(paths, ["other", "runs/a/nodes", "runs/b"].map(Path::new));
+        let whys = Vec::from_iter(left_out.iter().map(|it| &it.why));
+        assert!(
+            matches!(
+                whys[..],
+                [Why::Link, Why::Unmasked(_), Why::Lacks(RunFile::Definition)]
+            ),
+            "{whys:?}"
+        );
+        let read = |it| fs::read_to_string(to.path().join(it)).ok();
+        assert_eq!(read("summary.md").unwrap(), "************* *******");
+        assert_eq!(read("corpus.json").unwrap(), r#"{"drawn":["password=*******"]}"#);
+        assert_eq!(read("runs/a/plan.toml").unwrap(), "");
+        assert_eq!(
+            [read("runs/b/plan.toml"), read("runs/a/secrets.jsonl")],
+            [None, None]
+        );
+    }
+
+    #[test]
+    fn a_file_that_cannot_be_read_is_left_out() {
+        let (home, mut copier) = (tempfile::tempdir().unwrap(), Copier::default());
+        let (from, to) = (home.path().join("gone"), home.path().join("copy"));
+        copier.file(&from, &to, &Secrets::default()).unwrap();
+        assert!(
+            matches!(
+                copier.left_out[..],
+                [LeftOut {
+                    why: Why::Unreadable(_),
+                    ..
+                }]
+            ) && !to.exists()
+        );
     }
 }

@@ -56,7 +56,7 @@ mod write;
 pub use check_kinds::{CheckKind, EndReason};
 pub use details::{BrokenInvariant, Details, LongestOutages, ReachedGroups, Traced};
 pub use error::LoadError;
-pub use export::{close_logs, copy, export};
+pub use export::{LeftOut, Why, copy, export};
 pub use load_run::{load, load_judged};
 pub use manifest::seal;
 pub use open::{StoredRun, history, looks_like_run, open, verdict};

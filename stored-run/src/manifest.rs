@@ -26,7 +26,7 @@ const RECORDS: [RunFile; 9] = [
     RunFile::Traffic,
 ];
 /// No verdict rests on these or on the nodes' logs, and users may edit them to repeat a run.
-const INPUTS: [RunFile; 3] = [RunFile::Plan, RunFile::Definition, RunFile::Scenario];
+pub(crate) const INPUTS: [RunFile; 3] = [RunFile::Plan, RunFile::Definition, RunFile::Scenario];
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Manifest {

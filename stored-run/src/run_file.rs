@@ -20,6 +20,8 @@ pub enum RunFile {
     Programs,
     /// What a replay in virtual time needs on another machine.
     Environment,
+    /// What a later process needs to mask the secrets that only the run knew. It is never exported.
+    Secrets,
     History,
     /// The fault events of the history alone.
     Faults,
@@ -69,13 +71,14 @@ pub enum RunFile {
 
 impl RunFile {
     /// In the order of the variants, each with its name.
-    pub const ALL: [(RunFile, &str); 36] = [
+    pub const ALL: [(RunFile, &str); 37] = [
         (RunFile::Manifest, "partita-run.json"),
         (RunFile::Plan, "plan.toml"),
         (RunFile::Definition, "definition.toml"),
         (RunFile::Scenario, "scenario.json"),
         (RunFile::Programs, "programs.json"),
         (RunFile::Environment, "environment.json"),
+        (RunFile::Secrets, "secrets.jsonl"),
         (RunFile::History, "history.jsonl"),
         (RunFile::Faults, "faults.jsonl"),
         (RunFile::Nodes, "nodes.jsonl"),

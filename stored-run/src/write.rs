@@ -12,7 +12,6 @@ use serde::Serialize;
 use crate::evidence::Evidence;
 use crate::findings::StoredFindings;
 use crate::manifest::seal;
-use crate::secrets::Secrets;
 use crate::{LoadError, RunFile, Summary, VERSION, open};
 
 /// The mode of a file that may hold a secret.
@@ -88,7 +87,7 @@ impl Evidence {
             seal(run)?;
         }
         self.format = VERSION;
-        Secrets::given(run).hide_in(&mut self);
+        partita_secrets::known().hide_in(&mut self);
         RunFile::Evidence.write_json(run, &self)?;
         seal(run)
     }

@@ -3,7 +3,6 @@
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Model, Verdict, Witness};
 use partita_history::History;
-use partita_stored_run::secrets::Secrets;
 use partita_stored_run::{CheckKind, OUTAGE, Standing, StoredRun, WARNINGS};
 
 use super::run_settings::RunSettings;
@@ -26,8 +25,9 @@ pub(super) struct Results {
 pub(super) fn judge(run: &StoredRun, history: &History, checkers: &Checkers<'_>) -> anyhow::Result<Results> {
     use CheckKind::{Outage, ReplicaProgress, StableLeader};
     let judgement = crate::judge::judge(run, history, checkers, |_| {})?;
-    let (mut summary, secrets) = (judgement.summary, Secrets::given(&run.directory));
-    secrets.hide_in(&mut summary);
+    let mut summary = judgement.summary;
+    partita_stored_run::secrets::recall(&run.directory);
+    partita_secrets::known().hide_in(&mut summary);
     let shown = [OUTAGE, crate::judge::STORED_RESULTS].into_iter().chain(WARNINGS);
     let shown = shown.filter_map(|name| Some(format!("{name}: {}", summary.facts.get(name)?)));
     let mut notes = Vec::from_iter(shown);

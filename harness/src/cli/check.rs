@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use partita_checker::lints_in_short;
 use partita_checker::{DescribedStep, Finding, Model, Severity, Verdict, Witness};
 use partita_history::{History, printable};
-use partita_stored_run::{CheckKind, RunFile, Tested};
+use partita_stored_run::{CheckKind, Tested};
 
 use super::terminal::{BOLD, WEAK, fitted, is_verbose, painted};
 use super::{Failure, print, print_json, print_painted, say, units};
@@ -280,13 +280,10 @@ impl CheckedFile<'_> {
                 .collect();
         }
         let mut findings = self.findings.clone();
-        if RunFile::Plan.of(self.file).exists() {
-            let secrets = partita_stored_run::secrets::Secrets::of(&run);
-            if secrets.hide_in_run(&mut run) {
-                secrets.hide_in(&mut findings);
-                run.orders.clear();
-            }
-            secrets.hide_in(&mut run.notes);
+        if partita_stored_run::looks_like_run(self.file)
+            && partita_stored_run::secrets::hide(&mut run, &mut findings)
+        {
+            run.orders.clear();
         }
         partita_reports::Report::new(&run, &findings).html()
     }

@@ -269,6 +269,9 @@ fn run_meant(matches: &ArgMatches) -> Option<&Path> {
 /// Runs the command, and prints its error if it fails.
 fn execute(words: &[OsString]) -> Result<u8, Failure> {
     terminal::paint(color(words));
+    // The first error may quote a word of the command line.
+    let given = serde_json::Value::from_iter(words.iter().map(|it| it.to_string_lossy()));
+    partita_secrets::learn(partita_secrets::find::in_stored(&given.to_string()).secrets);
     let parsed = parse(words).inspect_err(print_error)?;
     let (arguments, matches) = match parsed {
         Ok(parsed) => parsed,
@@ -336,7 +339,7 @@ fn print(text: &str) {
 
 /// Prints the result of `--json`.
 fn print_json(result: &serde_json::Value) {
-    print(&format!("{result}\n"));
+    write_out(&console::json(result));
 }
 
 /// Prints a result with color. Foreign text in it must be [printable](partita_history::printable).

@@ -6,7 +6,6 @@ use std::process::Command;
 use partita_checker::Verdict;
 use partita_reports::Report;
 use partita_stored_run::evidence::Extent;
-use partita_stored_run::secrets::Secrets;
 use partita_stored_run::{LoadError, Run};
 
 use super::{Failure, print};
@@ -46,7 +45,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let drawing = drawing.transpose().map_err(Failure::Usage)?;
     let mut run = partita_stored_run::load(&arguments.run).map_err(failure)?;
     run = with_judgement(run).map_err(Failure::Usage)?;
-    Secrets::of(&run).hide_in_run(&mut run);
+    partita_stored_run::secrets::hide(&mut run, &mut Vec::new());
     let report = Report::of(&run);
     let path = report.write().map_err(failure)?;
     if let Some(output) = drawing {
@@ -84,7 +83,16 @@ fn export(from: &Path, to: &Path) -> Result<Verdict, Failure> {
         ));
     }
     crate::os::files::create_new(to).map_err(cannot)?;
-    partita_stored_run::export(&source, to).map_err(failure)?;
+    for left_out in partita_stored_run::export(&source, to).map_err(failure)? {
+        if left_out.path == source {
+            let _ = std::fs::remove_dir(to);
+            return Err(usage!("--export: {left_out}"));
+        }
+        super::say(&format!(
+            "warning: {}",
+            partita_history::printable(&left_out.to_string())
+        ));
+    }
     print(&format!("{}\n", to.display()));
     Ok(Verdict::Valid)
 }

@@ -163,7 +163,7 @@ pub(super) fn hanging(text: &str, margin: usize, width: Option<usize>) -> String
     let options = textwrap::Options::new(room)
         .break_words(false)
         .word_splitter(WordSplitter::NoHyphenation);
-    let words = Vec::from_iter(text.split_whitespace()).join(" ");
+    let words = Vec::from_iter(partita_secrets::hide(text).split_whitespace()).join(" ");
     textwrap::wrap(&words, options).join(&format!("\n{:margin$}", ""))
 }
 
@@ -173,7 +173,7 @@ pub(super) fn add_to_step_summary(markdown: impl FnOnce() -> String) -> io::Resu
         return Ok(());
     };
     let mut file = OpenOptions::new().create(true).append(true).open(path)?;
-    file.write_all(markdown().as_bytes())
+    file.write_all(partita_secrets::hide(&markdown()).as_bytes())
 }
 
 /// Shortens a foreign text to as much as can be read in one line.

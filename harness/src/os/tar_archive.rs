@@ -3,7 +3,8 @@
 use std::fs::File;
 use std::io::{self, ErrorKind, Read, Seek, Write};
 
-use partita_stored_run::secrets::Secrets;
+use partita_secrets::Secrets;
+use partita_stored_run::secrets::masked;
 use rustix::fs::{SeekFrom, seek};
 use tar::{Builder, Header, HeaderMode};
 
@@ -25,7 +26,7 @@ pub(crate) fn append_masked(
     secrets: &Secrets,
 ) -> io::Result<()> {
     each_file(directory, name, &mut |name, file| {
-        add(secrets.masked(file)?, name, archive)
+        add(masked(secrets, &file)?, name, archive)
     })
 }
 

@@ -53,9 +53,15 @@ pub(super) fn targets(
         return Ok(vec![target]);
     };
     let of_start = |start: usize| {
-        let chosen = values
-            .iter()
-            .map(|(&name, all)| (name.to_owned(), all[start % all.len()].to_owned()));
+        let chosen = values.iter().map(|(&name, all)| {
+            // The state of a hunt may have come from an export.
+            let listed = known
+                .iter()
+                .find(|it| it.name == name)
+                .map_or(&[][..], |it| &it.values);
+            let value = partita_secrets::unmasked(all[start % all.len()], listed);
+            (name.to_owned(), value.to_owned())
+        });
         partita_targets::with_variables(target, chosen.collect()).map_err(anyhow::Error::msg)
     };
     (0..starts).map(of_start).collect()

@@ -56,6 +56,7 @@ impl Overview<'_> {
     /// # Errors
     /// The first, after the other files were written.
     pub(crate) fn write(&self) -> anyhow::Result<()> {
+        partita_stored_run::secrets::recall(&self.directory);
         let texts = [
             (HTML, page::page(self)),
             (MARKDOWN, markdown::markdown(self)),
@@ -63,7 +64,7 @@ impl Overview<'_> {
         ];
         let written = texts.map(|(output, text)| {
             check_one(&self.directory, output)?;
-            files::write(&self.directory, output.0, &text)?;
+            files::write(&self.directory, output.0, &partita_secrets::hide(&text))?;
             // These hide secrets, and a CI system may read them as another user.
             let readable = std::os::unix::fs::PermissionsExt::from_mode(0o644);
             Ok(std::fs::set_permissions(self.directory.join(output.0), readable)?)

@@ -11,7 +11,6 @@ use partita_checker::{AnomalyKind, Verdict};
 use partita_history::{FaultOutcome, FaultPhase, History, Outcome, Value, object, printable};
 use partita_reports::Report;
 use partita_stored_run::evidence::Doubt;
-use partita_stored_run::secrets::Secrets;
 use partita_stored_run::{CheckKind, FaultCount, Run};
 
 use super::clients::{CALLS, Calls};
@@ -308,7 +307,7 @@ impl Trial {
             cure: cure(&control, &checks, &run),
             checks,
             run: outcome.run_dir.clone(),
-            shown: Secrets::of(&run).hide(&printable(lag.as_ref().unwrap_or(&shown))),
+            shown: printable(lag.as_ref().unwrap_or(&shown)).into_owned(),
             is_lag: lag.is_some(),
             is_never_right: is_of_calls && (has_lost_all(&run) || has_read_nothing),
         }))
@@ -337,10 +336,7 @@ fn why_unconfirmed(run: &Path) -> Option<String> {
         Some(FaultOutcome::Skipped) => "it was skipped",
         _ => "it did not go as planned",
     };
-    Some(format!(
-        "{how}: {:.400}",
-        Secrets::given(run).hide(&injected.evidence)
-    ))
+    Some(format!("{how}: {:.400}", injected.evidence))
 }
 
 /// Whether as many items are lost as some function has written, and none was found.

@@ -9,7 +9,6 @@ use partita_checker::Verdict;
 use partita_nemesis::Cluster;
 use partita_stored_run::EndReason;
 use partita_stored_run::evidence::{Nodes, Watched};
-use partita_stored_run::secrets::Secrets;
 use partita_targets::Remark;
 use tokio::task::JoinSet;
 
@@ -59,6 +58,8 @@ pub(crate) async fn execute(run: &RunContext<'_>) -> Ran {
     let steps = test.conduct(run, &cluster, preparing);
     let (seen, clocks_zero) = run.clock.during(run.clock_context(), &cluster, steps).await;
     let zero = clocks_zero.or(test.zero);
+    // In virtual time, another process has saved the values.
+    partita_stored_run::secrets::recall(&run.directory);
     let departures = Departures::of(&cluster);
     let writes = cluster.take_traffic().zip(zero);
     let stalls = seen.iter().flatten().flat_map(|it| it.stalls.clone()).collect();
@@ -100,9 +101,8 @@ pub(crate) async fn execute(run: &RunContext<'_>) -> Ran {
     if let Some(((writes, origin), zero)) =
         writes.filter(|_| summary.verdict == Verdict::Invalid && cluster.len() > 1)
     {
-        let secrets = Secrets::of(&ending::verdict_only(&run.directory, &summary));
         let offset = (zero.instant - origin).as_nanos() as i64;
-        if let Err(error) = traffic::write(&run.directory, &cluster, writes, offset, &secrets) {
+        if let Err(error) = traffic::write(&run.directory, &cluster, writes, offset) {
             run.progress.line(&format!("warning: {error:#}"));
         }
     }

@@ -142,6 +142,7 @@ impl RunIndex {
         }
         let read = |name: String| {
             let file = open_file(&self.root, &format!("{name}/{}", files::HUNT)).ok()?;
+            self.learn_secrets(&name);
             Some((
                 name,
                 serde_json::from_reader::<_, Hunt>(BufReader::new(file))
@@ -156,7 +157,15 @@ impl RunIndex {
     fn matrix(&self, name: &str) -> Option<matrix::MatrixDir> {
         let directory = open_directory(&self.root, name)?;
         let read = |file: &str| io::read_to_string(open_file(&directory, file)?);
-        matrix::MatrixDir::read_with(Path::new(name), &read).ok()
+        let matrix = matrix::MatrixDir::read_with(Path::new(name), &read).ok();
+        matrix.inspect(|_| self.learn_secrets(name))
+    }
+
+    /// Has the pages mask what the run, hunt or matrix run at this path was given.
+    fn learn_secrets(&self, path: &str) {
+        let read =
+            |name: &str| io::read_to_string(open_file(&self.root, &format!("{path}/{name}")).ok()?).ok();
+        partita_secrets::learn(partita_stored_run::secrets::given(&read));
     }
 
     /// The median and the 99th percentile of a run's latency, in milliseconds, if it has a history.
@@ -190,6 +199,7 @@ impl RunIndex {
         {
             return row.clone();
         }
+        self.learn_secrets(&path);
         let row = match serde_json::from_reader::<_, RunRow>(BufReader::new(file)) {
             Ok(row) => RunRow {
                 path: path.clone(),

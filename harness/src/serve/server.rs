@@ -19,8 +19,9 @@ use hyper::service::service_fn;
 use hyper::{Method, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use maud::html;
+use partita_secrets::Secrets;
 use partita_stored_run::RunFile;
-use partita_stored_run::secrets::Secrets;
+use partita_stored_run::secrets;
 use rustix::fs::FileType;
 use sha2::{Digest as _, Sha256};
 use tokio::net::TcpListener;
@@ -146,7 +147,7 @@ fn find(site: &Site, path: &str, query: &str) -> Response {
         whole(
             StatusCode::OK,
             "text/html; charset=utf-8",
-            page.replace("=\"/", &format!("=\"{token}/")),
+            partita_secrets::hide(&page).replace("=\"/", &format!("=\"{token}/")),
         )
     };
     let runs = &site.runs;
@@ -174,7 +175,7 @@ fn find(site: &Site, path: &str, query: &str) -> Response {
     {
         let directory = is_run(&runs.root, name).then(|| open_directory(&runs.root, name));
         return directory.flatten().map_or_else(nothing, |directory| {
-            let secrets = Secrets::within(&site.folder.join(name));
+            let secrets = secrets::within(&site.folder.join(name));
             let name = name.rsplit('/').next().unwrap_or(name).to_owned();
             streamed("application/x-tar", move |out| {
                 tar_archive::write(&directory, &name, &secrets, out)
@@ -189,7 +190,7 @@ fn find(site: &Site, path: &str, query: &str) -> Response {
         Ok(Entry::File(file)) => {
             let secrets = secrets_of(&site.folder, path);
             streamed(kind(&runs.root, path), move |out| {
-                io::copy(&mut secrets.masked(file)?, out).map(drop)
+                io::copy(&mut secrets::masked(&secrets, &file)?, out).map(drop)
             })
         }
         Err(_) => nothing(),
@@ -201,7 +202,7 @@ fn secrets_of(served: &Path, file: &str) -> Secrets {
     let folders = Vec::from_iter(Path::new(file).ancestors().skip(1).map(|it| served.join(it)));
     // The outermost, since a node may imitate a run.
     let run = folders.iter().rfind(|it| partita_stored_run::looks_like_run(it));
-    Secrets::within(run.or(folders.first()).map_or(served, |it| it))
+    secrets::within(run.or(folders.first()).map_or(served, |it| it))
 }
 
 /// The content type. Only our own reports are HTML; a file that a node wrote is text, whatever its name.

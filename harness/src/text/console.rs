@@ -1,5 +1,5 @@
 //! Sanitizes everything that is printed, so that terminals and CI systems show text from a history, a node or a client
-//! program and never obey it.
+//! program and never obey it, and so that no secret is shown.
 //!
 //! This module can't tell our line breaks from theirs. Code that puts foreign text on a line must make it [`printable`]
 //! first.
@@ -21,19 +21,26 @@ pub(crate) fn json_result(verdict: Verdict, mut members: serde_json::Value) -> s
     members
 }
 
-/// The text without color, with control characters made visible, and without commands for a CI system.
+/// The text without color and secrets, with control characters made visible, and without commands for a CI system.
 pub(crate) fn plain(text: &str) -> String {
-    inert(text, false)
+    inert(&partita_secrets::hide(text), false)
 }
 
 /// Like [`plain`], but keeps color. Foreign text in it must be [`printable`] already.
 pub(crate) fn painted(text: &str) -> String {
-    inert(text, true)
+    inert(&partita_secrets::hide(text), true)
 }
 
 /// Like [`plain`], but keeps the text on one line.
 pub(crate) fn line(text: &str) -> String {
     plain(&printable(text))
+}
+
+/// Like [`plain`], for the result of `--json`. A program will open the paths in it, so they stay whole.
+pub(crate) fn json(result: &serde_json::Value) -> String {
+    let mut result = result.clone();
+    partita_secrets::known().hide_in_json(&mut result, &|it| std::path::Path::new(it).exists());
+    inert(&format!("{result}\n"), false)
 }
 
 /// At most so many characters of a text. It is cut after a sentence if that keeps half of them, or else after a word.

@@ -1,7 +1,7 @@
 //! The messages between members of etcd: `raftpb.Message` in the framings of its package `rafthttp`.
 
 use partita_protocols::described::{self, Described, Purpose};
-use partita_stored_run::secrets::mentions;
+use partita_secrets::patterns::mentions;
 use prost::Message as _;
 
 use super::{Reader, Unread, transport, value};

@@ -1,6 +1,6 @@
 //! HTTP/1: the first line, the headers that say something, and the body.
 
-use partita_stored_run::secrets::{among, mentions};
+use partita_secrets::patterns::{among, mentions};
 
 use super::{HIDDEN, Reader, content, shorten, unknown, value};
 

@@ -1,6 +1,6 @@
 //! HTTP/2, which gRPC uses: only the texts in the bodies. Headers are compressed with the help of all earlier ones.
 
-use partita_stored_run::secrets::{mask, mentions};
+use partita_secrets::patterns::{mask, mentions};
 
 use super::{HIDDEN, Reader};
 

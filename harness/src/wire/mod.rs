@@ -14,7 +14,8 @@ mod tests;
 
 use partita_protocols::described::{Described, Purpose};
 
-use partita_stored_run::secrets::{self, HIDDEN, escaped, mask};
+use partita_secrets::HIDDEN;
+use partita_secrets::patterns::{escaped, mask, mask_sql};
 
 /// Requests and replies are recorded up to this many bytes.
 const RECORDED: usize = 2048;
@@ -151,7 +152,7 @@ fn error(bytes: &[u8], secret: bool) -> String {
 
 /// SQL with its parameters. `quotes` are those that enclose literals in the dialect.
 fn statement(sql: &[u8], quotes: &[u8], parameters: &[String]) -> String {
-    let sql = one_line(&secrets::mask_sql(&String::from_utf8_lossy(sql), quotes));
+    let sql = one_line(&mask_sql(&String::from_utf8_lossy(sql), quotes));
     if parameters.is_empty() {
         sql
     } else {

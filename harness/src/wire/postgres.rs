@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use partita_stored_run::secrets::{mentions, names_secret};
+use partita_secrets::patterns::{mentions, names_secret};
 
 use super::{Exchange, FRAGMENT, LOGIN, Reader, content, error, lines_or, signed, statement, value};
 

@@ -1,6 +1,6 @@
 //! Redis's protocol, versions 2 and 3.
 
-use partita_stored_run::secrets::{among, mentions, names_secret};
+use partita_secrets::patterns::{among, mentions, names_secret};
 
 use super::{Exchange, FRAGMENT, RECORDED, Reader, error, shorten, unknown, value};
 

@@ -1,4 +1,4 @@
-use partita_stored_run::secrets::mask;
+use partita_secrets::patterns::mask;
 
 use super::texts;
 

@@ -80,6 +80,7 @@ const CRATES: &[(&str, &str, &[&str])] = &[
             "partita-history",
             "partita-kernel",
             "partita-protocols",
+            "partita-secrets",
             "partita-target",
         ],
     ),
@@ -113,9 +114,11 @@ const CRATES: &[(&str, &str, &[&str])] = &[
             "partita-checker",
             "partita-generator",
             "partita-history",
+            "partita-secrets",
             "partita-target",
         ],
     ),
+    ("partita-secrets", "stored-run/secrets", &[]),
 ];
 
 /// Crates without async runtime, operating system, clock, or randomness of their own.

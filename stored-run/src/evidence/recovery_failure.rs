@@ -139,6 +139,7 @@ impl RecoveryFailure {
         };
         let rest = &log[log.rfind(thread).unwrap_or_default()..];
         let panic = partita_target::internal::stack_trace::gist(rest).unwrap_or_else(|| thread.to_owned());
+        let panic = partita_secrets::hide(&panic);
         let before = self.error.take().map_or(String::new(), |error| error + "; ");
         self.error = Some(format!("{before}its log has: {:.PANIC_MAX$}", panic.trim()));
     }

@@ -53,7 +53,7 @@ impl DefinedTarget {
                 let ran = command_spec.run(time).await;
                 Ok(match ran {
                     Ok(printed) => HttpResponse::of(200, printed),
-                    Err(why) => HttpResponse::of(ERROR, self.state.life_cycle.mask(why)),
+                    Err(why) => HttpResponse::of(ERROR, why),
                 })
             }
             Query::Program { f, value } => {

@@ -434,7 +434,7 @@ impl CallClient {
                 self.note_observed(call, request, &attempt, &answer);
                 match attempt {
                     Attempt::Done(done) => Attempt::Done(Completion {
-                        reply: Some(self.target.state.life_cycle.mask(answer.described())),
+                        reply: Some(answer.described()),
                         ..done
                     }),
                     other => other,
@@ -469,15 +469,16 @@ impl CallClient {
             let left = deadline.saturating_duration_since(Instant::now());
             let answer = self.transport.send(outgoing, left).await;
             self.target.state.exchanges.note(|| {
+                // The answer to a login is quoted, and cut, before its values are saved.
+                if let Some(answer) = answer.as_ref().ok().filter(|_| request.f == "login") {
+                    let body = super::extract_from_response::json(&answer.body);
+                    let _ = super::saved_values::extract_secrets(&call.save, &answer.headers, &body);
+                }
                 let answer = match &answer {
                     Ok(answer) => answer.described(),
                     Err(error) => error.clone().into(),
                 };
-                let mask = |text| self.target.state.life_cycle.mask(text);
-                (
-                    mask(sent.to_string()),
-                    format!("{} ({})", mask(answer), node.name),
-                )
+                (sent.to_string(), format!("{answer} ({})", node.name))
             });
             let answer = answer?;
             self.keep_cookies(path, &answer);

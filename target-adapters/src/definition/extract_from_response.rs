@@ -76,8 +76,9 @@ pub(super) fn is_count(result: &Json) -> bool {
     matches!(value(result), Value::Int(_) | Value::Bool(_) | Value::Null)
 }
 
-/// The beginning of an answer, in a line.
+/// The beginning of an answer, in a line and without secrets. Each text about an answer quotes it through here.
 pub(super) fn shown(answer: &[u8]) -> String {
+    let answer = partita_secrets::known().hide_beginning(answer, SHOWN_BYTES + 1);
     let text = String::from_utf8_lossy(&answer[..answer.len().min(SHOWN_BYTES)]);
     let cut = if answer.len() > SHOWN_BYTES { CUT } else { "" };
     text.split_whitespace().collect::<Vec<_>>().join(" ") + cut
@@ -86,7 +87,7 @@ pub(super) fn shown(answer: &[u8]) -> String {
 /// How much of an answer is shown.
 const SHOWN_BYTES: usize = 200;
 /// Stands for the rest of a longer answer.
-pub(super) const CUT: &str = "…";
+const CUT: &str = "…";
 
 /// The operation has read something, and the definition does not say how to find it in this answer.
 pub(super) fn no_result(request: Request<'_>, answer: &str) -> Completion {

@@ -79,6 +79,9 @@ fn tables<'a>(
     ),
     String,
 > {
+    // Even an error may quote a secret.
+    let given = Vec::from_iter(chosen.clone());
+    partita_secrets::learn(partita_secrets::find::in_definition(text, &given));
     let variables = Variables::new();
     let source = Source {
         path,

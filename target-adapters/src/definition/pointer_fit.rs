@@ -82,17 +82,11 @@ impl PointerFit {
         }
     }
 
-    /// `mask` hides secrets in a response.
-    pub(super) fn remarks(
-        &self,
-        is_for_a_check: impl Fn(Key) -> bool,
-        mask: impl Fn(String) -> String,
-    ) -> Vec<Remark> {
+    pub(super) fn remarks(&self, is_for_a_check: impl Fn(Key) -> bool) -> Vec<Remark> {
         let remark = |(&key, unfit): (&Key, &Option<[String; 2]>)| {
             let ([pointer, response], [name, miss, loss]) = (unfit.as_ref()?, key.words());
             let text = format!(
-                "{name} = \"{pointer}\" {miss} in any response, so {loss}. Compare it with the last one: `{}`",
-                mask(response.clone())
+                "{name} = \"{pointer}\" {miss} in any response, so {loss}. Compare it with the last one: `{response}`"
             );
             Some(Remark::UnfitPointer {
                 text: partita_history::printable(&text).to_string(),

@@ -95,7 +95,7 @@ impl HttpResponse {
                 Json::String(text) => extract_from_response::status(text.as_bytes()),
                 other => other,
             }),
-            ERROR | REFUSAL => Err(String::from_utf8_lossy(&self.body).into_owned()),
+            ERROR | REFUSAL => Err(partita_secrets::hide(&String::from_utf8_lossy(&self.body)).into_owned()),
             _ if self.is_success() => Ok(extract_from_response::status(&self.body)),
             _ => Err(describe(self.status, &self.body)),
         }

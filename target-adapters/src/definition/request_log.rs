@@ -14,7 +14,8 @@ pub(super) struct RequestLog {
 impl RequestLog {
     pub(super) fn note(&self, exchange: impl FnOnce() -> (String, String)) {
         if self.is_on.load(Relaxed) {
-            crate::lock(&self.kept).push(exchange());
+            let hidden = <[String; 2]>::from(exchange()).map(|it| partita_secrets::hide(&it).into_owned());
+            crate::lock(&self.kept).push(hidden.into());
         }
     }
 

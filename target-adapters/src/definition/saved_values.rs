@@ -57,3 +57,16 @@ pub(super) fn extract(save: &[(String, Origin)], headers: &HeaderMap, body: &Jso
     };
     save.iter().map(one).collect()
 }
+
+/// As [`extract`], for a step that sets up a cluster or logs in. What it saves is masked from now on, unless that is an ordinary value.
+pub(super) fn extract_secrets(
+    save: &[(String, Origin)],
+    headers: &HeaderMap,
+    body: &Json,
+) -> Result<Saved, String> {
+    let saved = extract(save, headers, body)?;
+    saved
+        .iter()
+        .for_each(|(name, value)| partita_secrets::learn_saved(name, value));
+    Ok(saved)
+}

@@ -75,35 +75,6 @@ impl LifeCycle {
             .chain(progress.failure.clone().map(Remark::NoStart))
             .collect()
     }
-
-    /// Replaces saved values by their placeholders, as they may be secrets.
-    pub(super) fn mask(&self, text: String) -> String {
-        let secrets = self
-            .saved()
-            .into_iter()
-            .filter(|(_, value)| value.len() >= SECRET_BYTES_MIN);
-        secrets.fold(text, |text, (name, value)| {
-            masked(&text, &value, &format!("{{{name}}}"))
-        })
-    }
-}
-
-/// A shorter value would turn up in other text by chance.
-const SECRET_BYTES_MIN: usize = 8;
-
-/// Replaces a secret, and also its beginning where a long answer was cut.
-fn masked(text: &str, secret: &str, placeholder: &str) -> String {
-    let mask_cut = |part: &str| {
-        let shown = part.strip_suffix(extract_from_response::CUT)?;
-        let mut ends = shown.char_indices().map(|(at, _)| shown.split_at(at));
-        let (before, _) = ends.find(|(_, end)| end.len() >= SECRET_BYTES_MIN && secret.starts_with(end))?;
-        Some(format!("{before}{placeholder}{}", extract_from_response::CUT))
-    };
-    let text = text.replace(secret, placeholder);
-    let parts = text.split_inclusive(extract_from_response::CUT);
-    parts
-        .map(|part| mask_cut(part).unwrap_or_else(|| part.to_owned()))
-        .collect()
 }
 
 /// Why a step is not done.
@@ -306,10 +277,7 @@ impl DefinedTarget {
             let until = self.text(until, cluster, &cluster[node]);
             if !Condition::parse(&until).map_err(failed)?.holds(&content) {
                 let shown = match step.save.is_empty() {
-                    true => self
-                        .state
-                        .life_cycle
-                        .mask(extract_from_response::shown(&answer.body)),
+                    true => extract_from_response::shown(&answer.body),
                     false => "the answer".to_owned(),
                 };
                 return Err(not_yet(format!("`{until}` does not hold for {shown}")));
@@ -318,25 +286,6 @@ impl DefinedTarget {
         let save = saved_values::filled(&step.save, &|name| {
             self.placeholder(name, cluster, &cluster[node])
         });
-        saved_values::extract(&save, &answer.headers, &content).map_err(failed)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_secret_is_masked_also_where_the_answer_is_cut() {
-        let secret = "0123456789".repeat(30);
-        let shown = extract_from_response::shown(format!("token: {secret}").as_bytes());
-        assert_eq!(
-            masked(&format!("`{shown}` (n1)"), &secret, "{token}"),
-            "`token: {token}…` (n1)"
-        );
-        assert_eq!(
-            masked(&format!("{secret} 012…"), &secret, "{token}"),
-            "{token} 012…"
-        );
+        saved_values::extract_secrets(&save, &answer.headers, &content).map_err(failed)
     }
 }

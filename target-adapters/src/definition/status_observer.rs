@@ -44,10 +44,7 @@ impl DefinedTarget {
             Key::Position => has_replicas,
             Key::Groups | Key::ChecksumPosition | Key::Sum | Key::CasObserved | Key::CreateObserved => true,
         };
-        let mut remarks = self
-            .state
-            .pointers
-            .remarks(is_for_a_check, |text| self.state.life_cycle.mask(text));
+        let mut remarks = self.state.pointers.remarks(is_for_a_check);
         remarks.extend(self.state.unread_member.get().map(|[f, name]| Remark::UnfitPointer {
 text: format!("the client answers `{f}` with a member `{:.40}`, which is not read; a result belongs under `value`", partita_history::printable(name)),
 is_for_a_check: false,
@@ -408,7 +405,7 @@ impl DefinedObserver {
 
     fn note_unfit_members(&self, node: usize, why: &str) {
         let (life_cycle, name) = (&self.target.state.life_cycle, &self.cluster[node].name);
-        let why = life_cycle.mask(partita_history::printable(why).to_string());
+        let why = partita_history::printable(why);
         life_cycle.note_members(Err(format!(
             "[status] members does not fit the status of {name}: {why}"
         )));

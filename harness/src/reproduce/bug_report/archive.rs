@@ -8,8 +8,9 @@ use anyhow::Context;
 use flate2::Compression;
 use flate2::write::GzEncoder;
 use partita_nemesis::diagnostics::DATA_AT_CRASH;
+use partita_secrets::Secrets;
 use partita_stored_run::RunFile;
-use partita_stored_run::secrets::Secrets;
+use partita_stored_run::secrets::masked;
 use tar::{Builder, EntryType, Header};
 
 use super::SMALL_PLAN;
@@ -51,7 +52,7 @@ pub(super) fn without_secrets(
     secrets: &Secrets,
     placeholders: &mut Placeholders<'_>,
 ) -> io::Result<File> {
-    let mut copy = secrets.masked(File::open(path)?)?;
+    let mut copy = masked(secrets, &File::open(path)?)?;
     if let Ok(text) = std::fs::read_to_string(path) {
         copy.set_len(0)?;
         copy.write_all(placeholders.put_into(name, &text).as_bytes())?;
@@ -138,7 +139,7 @@ fn append_files(
         {
             match file.metadata()?.len() > FILE_MAX {
                 true => left_out.push(format!("{there}/{name}")),
-                false => tar_archive::add(secrets.masked(file)?, &format!("{there}/{name}"), archive)?,
+                false => tar_archive::add(masked(secrets, &file)?, &format!("{there}/{name}"), archive)?,
             }
         }
     }

@@ -23,8 +23,10 @@ use anyhow::Context;
 use partita_checker::Verdict;
 use partita_reports::Report;
 use partita_reports::bug_report::{self, Attachments, Repeats, Supply};
+use partita_secrets::patterns::mask;
+use partita_secrets::{Secret, find};
 use partita_stored_run::node_directory;
-use partita_stored_run::secrets::{Secrets, load_hidden, mask};
+use partita_stored_run::secrets::{self, load_hidden};
 use partita_stored_run::{RunFile, Summary};
 use serde::Deserialize;
 
@@ -146,6 +148,10 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
     ];
     let others = runs.into_iter().flatten().map(|path| (path, "run")).chain(homes);
     private_paths.extend(others.map(|(path, name)| (path.display().to_string(), name.to_owned())));
+    // The page cuts what it quotes, so that is masked first.
+    let secrets = secrets::within(directory).with(programs.packed().flat_map(|it| secrets_in(it.0)));
+    let mut diagnostics = diagnostics(run, directory);
+    secrets.hide_in(&mut diagnostics);
     let attached = Attachments {
         archive: name,
         partita_version: env!("CARGO_PKG_VERSION").into(),
@@ -156,17 +162,12 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
         definition: programs
             .definition
             .as_ref()
-            .map(|it| it.lines().map(|line| mask(line) + "\n").collect()),
-        diagnostics: diagnostics(run, directory),
+            .map(|it| secrets.hide(it).lines().map(|line| mask(line) + "\n").collect()),
+        diagnostics,
         caveats: smallest.caveats().into_iter().chain(programs.caveats()).collect(),
         private_paths,
     };
-    let secrets = Secrets::within(directory);
-    let page = String::from_iter(
-        bug_report::page(run, &attached)
-            .split_inclusive('\n')
-            .map(|line| secrets.hide(line)),
-    );
+    let page = secrets.hide(&bug_report::page(run, &attached)).into_owned();
     // The files that a repeat reads.
     let mut texts = vec![
         (
@@ -240,6 +241,30 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
         packed: programs.packed().map(|(path, _)| path.to_owned()).collect(),
         warnings,
     })
+}
+
+/// The secrets in one of the user's files. In a program, the word after `token =` is code, so only its keys count.
+fn secrets_in(path: &Path) -> Vec<Secret> {
+    const SETTINGS: [&str; 10] = [
+        "cfg",
+        "cnf",
+        "conf",
+        "env",
+        "ini",
+        "json",
+        "properties",
+        "toml",
+        "yaml",
+        "yml",
+    ];
+    let (text, name) = (
+        fs::read_to_string(path).unwrap_or_default(),
+        path.to_string_lossy(),
+    );
+    match name.rsplit('.').next().is_some_and(|it| SETTINGS.contains(&it)) {
+        true => find::in_text(&text),
+        false => find::private_keys(text.as_bytes()),
+    }
 }
 
 fn refuse_unfit(run: &Report<'_>, directory: &Path) -> Result<(), Failure> {

@@ -1,6 +1,6 @@
 //! Takes the secrets out of the files that a repeat needs. Each gets a placeholder, which `repeat.sh` fills in from a variable.
 
-use partita_stored_run::secrets::Secrets;
+use partita_secrets::Secrets;
 
 /// The secrets that were taken out so far.
 pub(super) struct Placeholders<'a> {

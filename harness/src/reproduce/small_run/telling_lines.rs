@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use partita_secrets::patterns::mask;
 use partita_stored_run::NODE_LOG;
 use partita_stored_run::Run;
 use partita_stored_run::cause::{CLIENTS, Line};
 use partita_stored_run::log_timestamps::logged_us;
-use partita_stored_run::secrets::mask;
 
 use crate::run::virtual_time::timed_logs;
 use crate::text::log_templates::template;

@@ -170,7 +170,10 @@ impl Prober<'_> {
                 .filter(|_| is_read)
                 .for_each(|it| lock(it).release(&probe.key));
         }
-        let error = format!("{:.ERROR_MAX$}", done.error.unwrap_or_default());
+        let error = format!(
+            "{:.ERROR_MAX$}",
+            partita_secrets::hide(&done.error.unwrap_or_default())
+        );
         probe.outcome = match done.outcome {
             Outcome::Ok => ProbeOutcome::Ok {},
             Outcome::Fail => ProbeOutcome::Fail { error },

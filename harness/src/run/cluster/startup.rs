@@ -13,7 +13,6 @@ use humantime::format_rfc3339_micros;
 use partita_nemesis::{Cluster, PortRole, disk, fault};
 use partita_stored_run::CheckOutcome;
 use partita_stored_run::evidence::Evidence;
-use partita_stored_run::secrets::Secrets;
 use partita_target::{ByGroup, SnapshotEvidence};
 use partita_targets::{ClientOptions, ClusterTarget, Node, Remark};
 use tokio::time::Instant;
@@ -193,13 +192,12 @@ pub(crate) async fn start_nodes(
         let counter = |node| Some((node, LineCounter::new(run.deployment.log(cluster, node)?, text)));
         status.logged_snapshots = (0..cluster.len()).filter_map(counter).collect();
     }
-    let hide = |text: &str| Secrets::given(&run.directory).hide(text);
     let has_warned = AtomicBool::new(false);
     let refusal = || {
         for remark in target.remarks() {
             match remark {
                 Remark::NoStart(why) => return Some(why),
-                Remark::Note(text) if !has_warned.swap(true, Relaxed) => run.progress.line(&hide(&text)),
+                Remark::Note(text) if !has_warned.swap(true, Relaxed) => run.progress.line(&text),
                 _ => {}
             }
         }
@@ -217,11 +215,7 @@ pub(crate) async fn start_nodes(
             Vec::from_iter(failed_start::cure(cluster, &launcher).or_else(|| status.may_hide_groups())),
         ]
         .concat();
-        anyhow!(hide(&run.deployment.not_ready(
-            cluster,
-            target,
-            &lines.join("\n")
-        )))
+        anyhow!(run.deployment.not_ready(cluster, target, &lines.join("\n")))
     };
     // Asks again and again until all these nodes are ready. Without any, it waits until the cluster is initialized.
     let wait_for = async |needed: &[usize], must_lead: bool| {

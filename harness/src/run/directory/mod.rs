@@ -61,6 +61,7 @@ pub(crate) fn create(
     file.write_all(text.as_bytes())
         .and_then(|()| file.lock())
         .with_context(cannot)?;
+    partita_stored_run::secrets::begin(&directory)?;
     partita_stored_run::seal(&directory)?;
     point_latest(&runs, &directory)
         .with_context(|| format!("`{}` can't be made", runs.join("latest").display()))?;

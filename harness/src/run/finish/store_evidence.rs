@@ -47,7 +47,7 @@ pub(crate) fn store(
         extent: Extent::Whole,
         liveness: (plan.without_majorities().is_none())
             .then(|| conditions(plan, &history, &seen.load, seen.host_stalls, &so_far)),
-        recovery: teardown::with_panics(run, cluster, seen.recovery),
+        recovery: teardown::with_panics(cluster, seen.recovery),
         run: run.identity(zero),
         expected: plan.expected(&history),
         load: seen.load,

@@ -7,9 +7,9 @@ use std::time::Duration;
 use anyhow::{Context, bail, ensure};
 use partita_history::printable;
 use partita_nemesis::{Cluster, UnexpectedExit};
+use partita_secrets::hide;
 use partita_stored_run::evidence::{Crash, Evidence, Exits, Load, LoggedError, Logs, Recovery};
 use partita_stored_run::node_record::{Entry, Event, NodeRecord};
-use partita_stored_run::secrets::Secrets;
 use partita_stored_run::{CRASH, EXCUSED_EXITS, NOT_RECOVERED, STACK};
 
 use crate::os::files;
@@ -44,10 +44,7 @@ pub(crate) fn record_ends(
 ) -> anyhow::Result<()> {
     let nothing = Seen::default();
     let Seen { load, recovery, .. } = seen.unwrap_or(&nothing);
-    let (mut crashes, mut entries) = (
-        crashes(&run.directory, cluster, zero),
-        exit_entries(run, cluster, zero, load),
-    );
+    let (mut crashes, mut entries) = (crashes(cluster, zero), exit_entries(run, cluster, zero, load));
     let searched = search_logs(run, cluster, zero, &mut crashes);
     entries.extend(crashes.iter().filter(|it| it.is_only_logged).map(|it| Entry {
         time: it.time.unwrap_or(load.end()),
@@ -106,9 +103,9 @@ pub(crate) fn record_unpromised_kill(
 }
 
 /// Adds to each failure the panic in its node's log, if there is one. Its refusal goes into a signature, where no secret could be found any more.
-pub(crate) fn with_panics(run: &RunContext<'_>, cluster: &Cluster, mut recovery: Recovery) -> Recovery {
+pub(crate) fn with_panics(cluster: &Cluster, mut recovery: Recovery) -> Recovery {
     for failure in &mut recovery.failures {
-        failure.refusal = (failure.refusal.take()).map(|it| Secrets::given(&run.directory).hide(&it));
+        failure.refusal = (failure.refusal.take()).map(|it| hide(&it).into_owned());
         if let Some(node) = failure.nodes.first().and_then(|name| cluster.find(name)) {
             failure.add_panic(&cluster.log_tail(node, PANIC_LINES));
         }
@@ -155,12 +152,12 @@ fn exits(
     run.facts.extend(cluster.facts().clone());
     let excused = cluster.excused_exits();
     run.facts.list("ended because of a fault", &excused);
-    let mut shown = Vec::from_iter(excused.iter().take(EXCUSED_MAX).map(|it| {
-        format!(
-            "{:.QUOTE_WIDTH$}",
-            printable(&Secrets::given(&run.directory).hide(it))
-        )
-    }));
+    let mut shown = Vec::from_iter(
+        excused
+            .iter()
+            .take(EXCUSED_MAX)
+            .map(|it| format!("{:.QUOTE_WIDTH$}", printable(&hide(it)))),
+    );
     shown.extend(
         (excused.len() > EXCUSED_MAX)
             .then(|| format!("and {} more, in the report", excused.len() - EXCUSED_MAX)),
@@ -195,11 +192,10 @@ fn exits(
 }
 
 fn exit_entries(run: &RunContext<'_>, cluster: &Cluster, zero: Option<TimeZero>, load: &Load) -> Vec<Entry> {
-    let secrets = LazyCell::new(|| Secrets::given(&run.directory));
     let mut entries = Vec::from_iter(cluster.unexpected_exits().into_iter().map(|exit| Entry {
         time: zero.map_or(0, |it| it.until(exit.at)),
         event: Event::Exited {
-            how: secrets.hide(&node_diagnostics::how_it_ended(&exit)),
+            how: hide(&node_diagnostics::how_it_ended(&exit)).into_owned(),
             data_since: load.data_since,
         },
         node: exit.node,
@@ -215,11 +211,11 @@ fn exit_entries(run: &RunContext<'_>, cluster: &Cluster, zero: Option<TimeZero>,
         let excused = cluster.excused_exits_of(node).into_iter();
         entries.extend(excused.map(|it| {
             entry(Event::Excused {
-                how: secrets.hide(&it),
+                how: hide(&it).into_owned(),
             })
         }));
         if run.plan.placement.is_local() && entries.iter().all(|it| it.node != name) {
-            let line = crash_of_child(&end_of_log(cluster, node)).map(|it| secrets.hide(it));
+            let line = crash_of_child(&end_of_log(cluster, node)).map(|it| hide(it).into_owned());
             entries.extend(line.map(|it| {
                 entry(Event::ChildCrashed {
                     line: format!("{it:.QUOTE_WIDTH$}"),
@@ -251,7 +247,6 @@ fn search_logs(
     zero: Option<TimeZero>,
     crashes: &mut Vec<Crash>,
 ) -> anyhow::Result<Logs> {
-    let secrets = LazyCell::new(|| Secrets::given(&run.directory));
     let (mut logs, mut errors) = (Logs::default(), Vec::new());
     for node in 0..cluster.len() {
         let Some(log) = run.deployment.log(cluster, node).filter(|it| it.is_file()) else {
@@ -288,7 +283,7 @@ fn search_logs(
                 .iter()
                 .any(|it| trace.gist.contains(it));
             if !is_refusal || cluster.refused_calls(number).is_empty() {
-                add_if_new(crashes, crash::of_panic(node, time, &trace, &secrets));
+                add_if_new(crashes, crash::of_panic(node, time, &trace));
             }
         }
         errors.extend(found.errors.into_iter().map(|it| LoggedError {
@@ -304,8 +299,7 @@ fn search_logs(
     errors.retain(|it| names.insert(it.name()));
     for error in &mut errors {
         error.quote = Vec::from_iter(
-            secrets
-                .hide(&error.quote)
+            hide(&error.quote)
                 .lines()
                 .map(|it| format!("{:.QUOTE_WIDTH$}", printable(it))),
         )

@@ -2,8 +2,8 @@
 
 use nix::sys::signal::Signal;
 use partita_nemesis::UnexpectedExit;
+use partita_secrets::hide;
 use partita_stored_run::evidence::Crash;
-use partita_stored_run::secrets::Secrets;
 use partita_target::internal::stack_trace::{Trace, functions_of_record, is_fatal};
 
 use crate::text::log_templates::error_template;
@@ -34,11 +34,11 @@ pub(crate) fn is_unintended(exit: &UnexpectedExit, trace: Option<&Trace>) -> boo
 }
 
 /// Secrets are hidden first. The message goes into the summary of a hunt, in a form in which none could be found any more.
-pub(crate) fn of_exit(exit: &UnexpectedExit, trace: Option<&Trace>, secrets: &Secrets) -> Crash {
+pub(crate) fn of_exit(exit: &UnexpectedExit, trace: Option<&Trace>) -> Crash {
     // What follows a stack trace is often the same for every error.
     let last = trace.map(|it| &*it.gist).or(exit.last_words.lines().next_back());
-    let last_words = last.map_or_else(|| exit.exit.to_string(), |it| secrets.hide(it));
-    let (message, functions) = trace.and_then(|it| signed(it, secrets)).unwrap_or_else(|| {
+    let last_words = last.map_or_else(|| exit.exit.to_string(), |it| hide(it).into_owned());
+    let (message, functions) = trace.and_then(|it| signed(it)).unwrap_or_else(|| {
         let said = Some(&*last_words).filter(|_| !is_sudden(exit));
         let message = said.and_then(error_template);
         (
@@ -46,39 +46,37 @@ pub(crate) fn of_exit(exit: &UnexpectedExit, trace: Option<&Trace>, secrets: &Se
             said.and_then(functions_of_record).unwrap_or_default(),
         )
     });
-    let former = trace
-        .filter(|it| it.has_farewell)
-        .map(|_| of_exit(exit, None, secrets));
+    let former = trace.filter(|it| it.has_farewell).map(|_| of_exit(exit, None));
     Crash {
         node: exit.node.clone(),
         last_words,
         message,
         functions,
         former_message: former.map(|it| it.message).unwrap_or_default(),
-        stack: trace.map(|it| stack(it, secrets)).unwrap_or_default(),
+        stack: trace.map(|it| stack(it)).unwrap_or_default(),
         ..Crash::default()
     }
 }
 
 /// A panic gets the same signature whether or not its process has ended by it.
-pub(crate) fn of_panic(node: &str, time: Option<u64>, trace: &Trace, secrets: &Secrets) -> Crash {
-    let last_words = secrets.hide(&trace.gist);
-    let (message, functions) = signed(trace, secrets)
-        .unwrap_or_else(|| (error_template(&last_words).unwrap_or_default(), Vec::new()));
+pub(crate) fn of_panic(node: &str, time: Option<u64>, trace: &Trace) -> Crash {
+    let last_words = hide(&trace.gist).into_owned();
+    let (message, functions) =
+        signed(trace).unwrap_or_else(|| (error_template(&last_words).unwrap_or_default(), Vec::new()));
     Crash {
         node: node.into(),
         time,
         last_words,
         is_only_logged: true,
-        stack: stack(trace, secrets),
+        stack: stack(trace),
         message,
         functions,
         ..Crash::default()
     }
 }
 
-fn stack(trace: &Trace, secrets: &Secrets) -> String {
-    let text = secrets.hide(&trace.text);
+fn stack(trace: &Trace) -> String {
+    let text = hide(&trace.text);
     Vec::from_iter(
         text.lines()
             .map(|it| format!("{:.STACK_WIDTH$}", it.replace('\t', "    "))),
@@ -87,12 +85,12 @@ fn stack(trace: &Trace, secrets: &Secrets) -> String {
 }
 
 /// The message and the functions of a signature.
-fn signed(trace: &Trace, secrets: &Secrets) -> Option<(String, Vec<String>)> {
+fn signed(trace: &Trace) -> Option<(String, Vec<String>)> {
     // A single word in quotes is mostly a key or a value.
     let is_quoted = |word: &str| word.matches(['\'', '"']).count() == 2;
-    let message = secrets.hide(&trace.message);
+    let message = hide(&trace.message);
     let words = message.split(' ').map(|it| if is_quoted(it) { "#" } else { it });
-    let functions = trace.functions.iter().map(|it| secrets.hide(it));
+    let functions = trace.functions.iter().map(|it| hide(it).into_owned());
     Some((
         error_template(&Vec::from_iter(words).join(" "))?,
         functions.collect(),

@@ -1,12 +1,10 @@
 //! The nodes that have ended, and whether the system is to blame.
 
-use std::cell::LazyCell;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use nix::sys::signal::Signal;
 use partita_nemesis::Cluster;
 use partita_stored_run::evidence::{Crash, Evidence, UnpromisedKill};
-use partita_stored_run::secrets::Secrets;
 
 use super::crash::{self, is_ending, is_sudden};
 use super::seen::TimeZero;
@@ -37,7 +35,7 @@ impl EarlyRecord {
             || machine_failed(cluster).is_some();
         Evidence::amend(&self.run, |mut it| {
             if !is_excused {
-                it.exits.crashes = crashes(&self.run, cluster, Some(self.zero));
+                it.exits.crashes = crashes(cluster, Some(self.zero));
                 it.exits.first = it.exits.crashes.iter().filter_map(|it| it.time).min();
                 it.exits.disturbance = cluster.disturbance();
             }
@@ -66,12 +64,12 @@ pub(crate) fn unpromised_kill(
 }
 
 /// For each node, the first exit of each signature.
-pub(crate) fn crashes(run: &Path, cluster: &Cluster, zero: Option<TimeZero>) -> Vec<Crash> {
-    let (secrets, mut all) = (LazyCell::new(|| Secrets::given(run)), Vec::new());
+pub(crate) fn crashes(cluster: &Cluster, zero: Option<TimeZero>) -> Vec<Crash> {
+    let mut all = Vec::new();
     for (exit, trace) in cluster.crashes() {
         let crash = Crash {
             time: zero.map(|it| it.until(exit.at)),
-            ..crash::of_exit(&exit, trace.as_ref(), &secrets)
+            ..crash::of_exit(&exit, trace.as_ref())
         };
         add_if_new(&mut all, crash);
     }

@@ -7,9 +7,9 @@ use partita_history::{FaultEvent, FaultOutcome, FaultPhase, jsonl};
 use partita_nemesis::event::{Event, Kind, has_words};
 use partita_nemesis::hits::{self as raw, Cause};
 use partita_nemesis::{Cluster, fault};
+use partita_secrets::patterns;
 use partita_stored_run::RunFile;
 use partita_stored_run::hit::{Exchange, Hit, Message, Stall, What};
-use partita_stored_run::secrets;
 
 use super::seen::TimeZero;
 use crate::wire::{self, peers::Decoder};
@@ -65,7 +65,7 @@ fn event_of_stall(call: &str, line: Option<&str>) -> Option<String> {
     let Some(line) = line else {
         return event(Kind::Call, vec![call.into()], Vec::new()).filter(|_| TELLING_CALLS.contains(&call));
     };
-    let masked = secrets::mask(line);
+    let masked = patterns::mask(line);
     let message = ["\"msg\"", "msg=", "\"message\""]
         .iter()
         .find_map(|it| masked.split_once(it))
@@ -86,7 +86,7 @@ pub(crate) fn stalls(cluster: &Cluster, began: Instant) -> Vec<Hit> {
             us: it.length.as_micros() as u64,
             logged: it
                 .line
-                .map(|line| Vec::from_iter(words(&secrets::mask(&line))).join(" ")),
+                .map(|line| Vec::from_iter(words(&patterns::mask(&line))).join(" ")),
             call: it.call,
             function: it.function,
         }),
@@ -134,7 +134,7 @@ fn of_exchange(it: &raw::Exchange, cluster: &Cluster, faults: &[FaultEvent], zer
     };
     let [request, reply] = &it.messages;
     let [asked, answered] = wire::texts(&it.earlier, &request.bytes, &reply.bytes);
-    let answered = if secrets::mentions(&it.pipelined) {
+    let answered = if patterns::mentions(&it.pipelined) {
         "***".to_owned()
     } else {
         answered

@@ -53,7 +53,7 @@ impl Log<'_> {
             let time = reader.time_of(&text, arrival_us(&self.lengths, end));
             let event = Event::Elected {
                 term,
-                line: format!("{:.LINE_MAX$}", text.trim()),
+                line: format!("{:.LINE_MAX$}", partita_secrets::hide(text.trim())),
                 is_guess: self.pattern.is_none(),
                 rewinds,
                 is_timed: time.is_some(),

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use partita_nemesis::{Cluster, UnexpectedExit};
-use partita_stored_run::secrets::Secrets;
 use partita_targets::{ClusterTarget, Remark, Target};
 
 use super::exits::{EarlyRecord, refused_exit};
@@ -57,7 +56,7 @@ pub(crate) async fn watch(
             let _ = record.store(&cluster, remarks, progress.is_interrupted());
         }
         for trouble in new {
-            progress.line(&Secrets::given(&record.run).hide(&trouble));
+            progress.line(&trouble);
         }
         if is_first
             && !shown.is_empty()

@@ -11,9 +11,10 @@ use partita_consensus::explain::clock_line;
 use partita_history::History;
 use partita_history::{Event, EventType, FaultEvent, FaultOutcome, FaultPhase, FaultValue, OpEvent, jsonl};
 use partita_nemesis::Cluster;
-use partita_stored_run::RunFile;
+use partita_secrets::hide;
 use partita_stored_run::measures::OutageTracker;
 use partita_stored_run::node_record::{self, Entry, Header};
+use partita_stored_run::{RunFile, secrets};
 use tokio::time::Instant;
 
 use crate::run::lock;
@@ -38,6 +39,8 @@ struct Inner {
     replies: Option<File>,
     line: Vec<u8>,
     index: u64,
+    /// How many saved values the run has stored.
+    saved: usize,
     counts: Counts,
     outages: OutageTracker,
     broken: Option<String>,
@@ -54,6 +57,7 @@ impl Recorder {
             replies: None,
             line: Vec::new(),
             index: 0,
+            saved: 0,
             counts: Counts::default(),
             outages: OutageTracker::default(),
             broken: None,
@@ -125,7 +129,7 @@ impl Recorder {
             .map(|it| Ok(serde_json::to_string(&it)? + "\n"))
             .collect();
         let mut inner = lock(&self.inner);
-        if let Err(error) = text.and_then(|it| inner.nodes.write_all(it.as_bytes())) {
+        if let Err(error) = text.and_then(|it| inner.nodes.write_all(hide(&it).as_bytes())) {
             inner
                 .broken
                 .get_or_insert(format!("{}: {error}", RunFile::Nodes.name()));
@@ -136,7 +140,10 @@ impl Recorder {
 
     /// Records that a client's operation began or ended now. Sets the event's index and time, and returns it.
     pub(crate) fn operation(&self, mut event: OpEvent) -> io::Result<OpEvent> {
+        event.error = event.error.map(|it| hide(&it).into_owned());
         let mut inner = lock(&self.inner);
+        // A client may log in at any time, and the run may be killed at any time.
+        secrets::keep_saved(&self.directory, &mut inner.saved).map_err(io::Error::other)?;
         (event.index, event.time) = (inner.index, self.now());
         inner.tell_time(|| event.time);
         inner.outages.note(&event);
@@ -161,6 +168,7 @@ impl Recorder {
     /// Records a phase of a fault. The nemesis has to heal the fault even if this fails, so the error is kept for
     /// [`Recorder::broken`]. If the fault has acted on a cluster, that gives its details.
     pub(crate) fn fault(&self, f: &str, mut value: FaultValue, on: Option<&Cluster>) {
+        value.evidence = hide(&value.evidence).into_owned();
         if let Some(cluster) = on {
             value.disk_losses = cluster.take_disk_losses(value.id);
             value.spans = cluster.take_spans(value.id, self.start);

@@ -4,7 +4,6 @@ use partita_checker::{Analysis, Anomaly, Verdict};
 use partita_nemesis::UnexpectedExit;
 use partita_stored_run::evidence::Evidence;
 use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
-use partita_stored_run::secrets::Secrets;
 use partita_stored_run::{BrokenInvariant, CheckKind, Details, NOT_RECOVERED, Summary};
 use partita_target::{TargetFacts, internal::stack_trace};
 
@@ -75,7 +74,7 @@ fn of_log(title: &str, log: &str) -> String {
         at: std::time::Instant::now(),
         last_words: words.unwrap_or_else(|| log.trim_end().into()),
     };
-    known.exits.crashes = vec![crash::of_exit(&exit, trace.as_ref(), &Secrets::default())];
+    known.exits.crashes = vec![crash::of_exit(&exit, trace.as_ref())];
     lines(title, failed("processes"), &known, Details::default())
 }
 

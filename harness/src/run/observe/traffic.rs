@@ -8,9 +8,9 @@ use partita_history::History;
 use partita_nemesis::Cluster;
 use partita_nemesis::hits::Sent;
 use partita_protocols::described::{self, Described};
+use partita_secrets::hide;
 use partita_stored_run::RunFile;
 use partita_stored_run::diagram::{Diagram, LATE_US, Mark, MarkKind};
-use partita_stored_run::secrets::Secrets;
 use partita_stored_run::traffic::{Entry, Message, Purpose};
 use partita_stored_run::{FORMAT, Summary};
 
@@ -27,16 +27,10 @@ const COMMAND_MAX: usize = 200;
 const LABEL_MAX: usize = 1_000;
 
 /// `zero` is when the load began, in the time of the writes.
-pub(crate) fn write(
-    run: &Path,
-    cluster: &Cluster,
-    writes: Vec<Sent>,
-    zero: i64,
-    secrets: &Secrets,
-) -> anyhow::Result<()> {
+pub(crate) fn write(run: &Path, cluster: &Cluster, writes: Vec<Sent>, zero: i64) -> anyhow::Result<()> {
     let lane = |address| cluster.find(cluster.name_at(address)?);
     let (mut lines, mut bytes) = (VecDeque::new(), 0);
-    for message in messages(writes, lane, zero, secrets) {
+    for message in messages(writes, lane, zero) {
         let line = serde_json::to_string(&message)? + "\n";
         bytes += line.len();
         lines.push_back(line);
@@ -53,7 +47,6 @@ fn messages(
     mut writes: Vec<Sent>,
     lane: impl Fn(Ipv4Addr) -> Option<usize>,
     zero: i64,
-    secrets: &Secrets,
 ) -> impl Iterator<Item = Message> {
     let us = move |time: i64| (time - zero).unsigned_abs() / 1_000;
     let mut decoders = BTreeMap::new();
@@ -74,14 +67,14 @@ fn messages(
             sent_us: us(it.at),
             arrived_us: it.arrived.map(us),
             lost: it.is_lost,
-            ..contents(described, secrets)
+            ..contents(described)
         }))
     })
 }
 
-fn contents(it: Described, secrets: &Secrets) -> Message {
+fn contents(it: Described) -> Message {
     let kept = |text: &str, most: usize| {
-        let text = secrets.hide(text);
+        let text = hide(text).into_owned();
         match text.char_indices().nth(most) {
             Some((end, _)) => format!("{}…", &text[..end]),
             None => text,
@@ -93,7 +86,7 @@ fn contents(it: Described, secrets: &Secrets) -> Message {
         text: kept(&it.text, COMMAND_MAX),
     };
     Message {
-        word: secrets.hide(&it.name()),
+        word: hide(&it.name()).into_owned(),
         label: kept(&it.fields, LABEL_MAX),
         purpose: it.purpose.map(|it| match it {
             described::Purpose::Election => Purpose::Election,
@@ -224,12 +217,7 @@ mod tests {
             arrived: arrived.map(|us| us as i64 * 1_000),
             is_lost,
         };
-        let all = Vec::from_iter(messages(
-            fates.map(write).into(),
-            |_| Some(0),
-            0,
-            &Secrets::default(),
-        ));
+        let all = Vec::from_iter(messages(fates.map(write).into(), |_| Some(0), 0));
         assert_eq!(
             Vec::from_iter(all.iter().map(|it| (it.sent_us, it.arrived_us, it.lost))),
             fates

@@ -11,7 +11,6 @@ use partita_stored_run::evidence::expected::{Checking, Expected};
 use partita_stored_run::evidence::recovery_failure::{RecoveryCause, RecoveryFailure};
 use partita_stored_run::evidence::{Crash, Evidence, Identity, Load, Recovery};
 use partita_stored_run::node_record::{Entry, Event, Header, NodeRecord};
-use partita_stored_run::secrets::Secrets;
 use partita_stored_run::{CheckOutcome, EndReason, FORMAT, Site};
 use partita_target::internal::stack_trace;
 
@@ -100,7 +99,7 @@ pub(super) fn crash(run: &HostRun, status: ExitStatus, errors: &str) -> Crash {
     };
     Crash {
         time: Some(run.recorded.report.virtual_us * 1_000),
-        ..crash::of_exit(&exit, trace.as_ref(), &Secrets::default())
+        ..crash::of_exit(&exit, trace.as_ref())
     }
 }
 

@@ -131,7 +131,9 @@ impl Hosted {
         let stored = scenario.host.unwrap_or_default().variables;
         let variables = self.host.variables.iter().map(|it| {
             let value = self.given.get(&it.name).or(stored.get(&it.name));
-            (it.name.clone(), value.unwrap_or(&it.values[0]).clone())
+            let value = partita_secrets::unmasked(value.unwrap_or(&it.values[0]), &it.values);
+            partita_secrets::learn(partita_secrets::find::in_variable(&it.name, value));
+            (it.name.clone(), value.to_owned())
         });
         Scenario {
             protocol: self.host.name.clone(),

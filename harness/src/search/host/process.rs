@@ -190,7 +190,7 @@ impl Process {
             .seek(SeekFrom::Start(length.saturating_sub(ERRORS_BYTES_MAX)));
         let mut bytes = Vec::new();
         let _ = (&self.errors).take(ERRORS_BYTES_MAX).read_to_end(&mut bytes);
-        String::from_utf8_lossy(&bytes).into()
+        partita_secrets::hide(&String::from_utf8_lossy(&bytes)).into_owned()
     }
 
     /// Appends a line of at most so many bytes. Returns whether it is whole.
@@ -250,6 +250,10 @@ impl Pipe for Process {
             }
         };
         self.watchdog.allow(None);
+        // The simulator cuts what it keeps of a line.
+        if let std::borrow::Cow::Owned(hidden) = partita_secrets::hide(effects) {
+            *effects = hidden;
+        }
         if !is_done && self.watchdog.watched.has_killed.load(Relaxed) {
             let batch = commands.lines().filter(|it| !it.starts_with("begin "));
             let batch = shortened(&Vec::from_iter(batch).join("; "), QUOTE_MAX);

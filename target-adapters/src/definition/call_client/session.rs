@@ -160,7 +160,7 @@ impl CallClient {
             let page = Some(page_of(&page).to_owned()).filter(|it| !it.is_empty() || step.ask.body.is_some());
             lock(&self.session).last_page.clone_from(&page);
             lock(&self.session).login_pages.extend(page);
-            let more = saved_values::extract(&step.save, &answer.headers, &json);
+            let more = saved_values::extract_secrets(&step.save, &answer.headers, &json);
             saved.extend(more.map_err(|why| NoLogin::Refused(failed(why)))?);
         }
         lock(&self.session).saved = Some(saved.clone());

@@ -227,6 +227,7 @@ impl<'a> Members<'a> {
 }
 
 fn short(text: &str) -> String {
+    let text = &*partita_secrets::hide(text);
     match text.char_indices().nth(TEXT_MAX) {
         Some((end, _)) => format!("{}...", printable(&text[..end])),
         None => printable(text).into_owned(),

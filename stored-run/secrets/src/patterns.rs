@@ -1,16 +1,16 @@
-//! Finds secrets by the names next to them and by their shapes.
+//! Masks whatever stands beside a telling name or has the shape of a secret. That hides ordinary values too, so it is only for captured
+//! traffic and for excerpts.
 
-use std::ops::Range;
-
-/// What stands in the place of a secret.
-pub const HIDDEN: &str = "***";
+use crate::HIDDEN;
 
 /// These count anywhere in a name, whatever separates its parts.
-const STEMS: &str = "password passwd passphrase passcode secret token cookie credential authorization apikey \
+pub(crate) const STEMS: &str = "password passwd passphrase passcode secret token cookie credential authorization apikey \
     accesskey privatekey signingkey encryptionkey masterkey accountkey subscriptionkey authkey sessionkey \
     sessionid sessid requirepass masterauth signature authenticationstring csrf xsrf";
 /// These count only as a whole part, so that `author` and `passed` don't.
-const PARTS: &str = "pass pwd pw auth auth2 oauth jwt sig otp session sess identified";
+pub(crate) const PARTS: &str = "pass pwd pw auth auth2 oauth jwt sig otp session sess identified";
+/// The tokens of well-known issuers begin with these.
+pub(crate) const PREFIXES: &str = "eyJ ghp_ github_pat_ glpat- sk_live_ sk_test_ sk- xoxb- AKIA";
 
 /// These bytes as text, with escapes for all but printable ASCII.
 pub fn escaped(bytes: &[u8]) -> String {
@@ -24,28 +24,32 @@ pub fn escaped(bytes: &[u8]) -> String {
     text
 }
 
-fn in_name(byte: u8) -> bool {
+pub(crate) fn in_name(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'-'
 }
 
+/// Whether the word is one of these, in whatever case.
 pub fn among(words: &str, word: &[u8]) -> bool {
     words
         .split(' ')
         .any(|known| known.as_bytes().eq_ignore_ascii_case(word))
 }
 
-fn is_secret(name: &[u8]) -> bool {
+/// The words of a name such as `api_key` or `apiKey`.
+pub(crate) fn parts(name: &[u8]) -> impl Iterator<Item = &[u8]> {
+    name.split(|byte| !byte.is_ascii_alphanumeric())
+        .flat_map(|part| part.chunk_by(|a, b| !(a.is_ascii_lowercase() && b.is_ascii_uppercase())))
+}
+
+pub(crate) fn is_secret(name: &[u8]) -> bool {
     let letters = name.iter().filter(|byte| byte.is_ascii_alphanumeric());
     let letters: String = letters
         .map(|byte| char::from(byte.to_ascii_lowercase()))
         .collect();
-    let mut parts = name
-        .split(|byte| !byte.is_ascii_alphanumeric())
-        .flat_map(|part| part.chunk_by(|a, b| !(a.is_ascii_lowercase() && b.is_ascii_uppercase())));
     letters.len() > 1
         && !letters.ends_with("idempotencytoken")
         && !letters.contains("fenc")
-        && (STEMS.split(' ').any(|stem| letters.contains(stem)) || parts.any(|part| among(PARTS, part)))
+        && (STEMS.split(' ').any(|stem| letters.contains(stem)) || parts(name).any(|part| among(PARTS, part)))
 }
 
 /// Whether these bytes have a name that secrets have.
@@ -58,7 +62,7 @@ pub fn names_secret(word: &[u8]) -> bool {
     std::str::from_utf8(word).is_ok() && !word.iter().any(|byte| b"\"(\n".contains(byte)) && mentions(word)
 }
 
-/// The text with `***` for its passwords, tokens and cookies.
+/// The text with `***` for its passwords, tokens and cookies, and for each known secret.
 pub fn mask(text: &str) -> String {
     let line = |line: &str| {
         let upper = line.to_ascii_uppercase();
@@ -75,14 +79,16 @@ pub fn mask(text: &str) -> String {
             None => line.into(),
         }
     };
+    let text = crate::hide(text);
     named(&text.split('\n').map(line).collect::<Vec<_>>().join("\n"), false)
 }
 
+/// As [`mask`], for a statement whose literals stand in these quotes.
 pub fn mask_sql(sql: &str, quotes: &[u8]) -> String {
-    named(&literals(sql, quotes, true), true)
+    named(&literals(&crate::hide(sql), quotes, true), true)
 }
 
-fn span(bytes: &[u8], test: impl Fn(u8) -> bool) -> usize {
+pub(crate) fn span(bytes: &[u8], test: impl Fn(u8) -> bool) -> usize {
     bytes.iter().take_while(|&&byte| test(byte)).count()
 }
 
@@ -135,32 +141,7 @@ fn literals(sql: &str, quotes: &[u8], numbers: bool) -> String {
 
 /// In SQL, what follows a name is a placeholder, a column or a literal that is hidden already.
 fn named(text: &str, sql: bool) -> String {
-    named_telling(text.as_bytes(), sql, &mut |_| {})
-}
-
-/// Where [`mask`] finds a secret by its name or its shape.
-pub(super) fn secret_places(text: &[u8]) -> Vec<Range<usize>> {
-    let mut places = Vec::new();
-    named_telling(text, false, &mut |place| places.push(place));
-    places
-}
-
-/// The first word of each secret that [`mask`] finds by its name or its shape.
-pub fn found_secrets(text: &str) -> Vec<String> {
-    let first_word = |place: Range<usize>| {
-        let hidden = String::from_utf8_lossy(&text.as_bytes()[place]);
-        let mut words = hidden.split(|it: char| it.is_whitespace() || "\"',;".contains(it));
-        let word = words.find(|it| !it.is_empty() && !among("bearer basic token", it.as_bytes()));
-        word.map(str::to_owned)
-    };
-    secret_places(text.as_bytes())
-        .into_iter()
-        .filter_map(first_word)
-        .collect()
-}
-
-fn named_telling(text: &[u8], sql: bool, tell: &mut dyn FnMut(Range<usize>)) -> String {
-    let (mut rest, mut out) = (text, Vec::new());
+    let (mut rest, mut out) = (text.as_bytes(), Vec::new());
     while !rest.is_empty() {
         let length = match rest {
             [b'\\', b'x', a, b, ..] if a.is_ascii_hexdigit() && b.is_ascii_hexdigit() => 4,
@@ -168,19 +149,8 @@ fn named_telling(text: &[u8], sql: bool, tell: &mut dyn FnMut(Range<usize>)) -> 
             _ => colour(rest).max(span(rest, in_name)).max(1),
         };
         let (word, after) = rest.split_at(length);
-        let prefixes = [
-            "eyJ",
-            "ghp_",
-            "github_pat_",
-            "glpat-",
-            "sk_live_",
-            "sk_test_",
-            "sk-",
-            "xoxb-",
-            "AKIA",
-        ];
-        let found = if length > 15 && prefixes.iter().any(|prefix| word.starts_with(prefix.as_bytes())) {
-            Some((0, span(rest, |byte| in_name(byte) || b".+/=".contains(&byte))))
+        let found = if let Some(length) = prefixed(word, rest) {
+            Some((0, length))
         } else {
             let found =
                 shaped(word, after).or_else(|| (!sql && is_secret(word)).then(|| assigned(word, after))?);
@@ -190,12 +160,16 @@ fn named_telling(text: &[u8], sql: bool, tell: &mut dyn FnMut(Range<usize>)) -> 
         out.extend(&rest[..kept]);
         if hidden > 0 {
             out.extend(HIDDEN.bytes());
-            let start = text.len() - rest.len() + kept;
-            tell(start..start + hidden);
         }
         rest = &rest[kept + hidden..];
     }
     String::from_utf8(out).unwrap_or_else(|error| escaped(error.as_bytes()))
+}
+
+/// The length of the token at the beginning of `rest`, if its first word has the prefix of an issuer.
+pub(crate) fn prefixed(word: &[u8], rest: &[u8]) -> Option<usize> {
+    let is_token = word.len() > 15 && PREFIXES.split(' ').any(|it| word.starts_with(it.as_bytes()));
+    is_token.then(|| span(rest, |byte| in_name(byte) || b".+/=".contains(&byte)))
 }
 
 /// The length of a terminal's colour code, which loggers put between names and values.
@@ -216,7 +190,7 @@ fn line(bytes: &[u8]) -> usize {
 }
 
 /// How many of the bytes after a word to keep, and how many to hide then.
-fn shaped(word: &[u8], after: &[u8]) -> Option<(usize, usize)> {
+pub(crate) fn shaped(word: &[u8], after: &[u8]) -> Option<(usize, usize)> {
     match (word, after) {
         (b":", [b'/', b'/', url @ ..] | [b'\\', b'/', b'\\', b'/', url @ ..]) => {
             let slashes = after.len() - url.len();
@@ -283,7 +257,7 @@ fn quoted(bytes: &[u8], offset: usize) -> Option<(usize, usize)> {
 }
 
 /// As [`shaped`], for the value of a secret name.
-fn assigned(name: &[u8], after: &[u8]) -> Option<(usize, usize)> {
+pub(crate) fn assigned(name: &[u8], after: &[u8]) -> Option<(usize, usize)> {
     let slashes = span(after, |byte| byte == b'\\');
     let closed = matches!(after.get(slashes), Some(b'"' | b'\'' | b']'));
     if !closed
