@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
 
-use crate::{Secret, Secrets, find};
+use crate::{HIDDEN, Secret, Secrets, find};
 
 struct Known {
     all: Arc<Secrets>,
@@ -30,9 +30,15 @@ pub fn known() -> Arc<Secrets> {
     Arc::clone(&state().all)
 }
 
-/// The text with `***` for each [`known`] secret.
+/// The text with `***` for each [`known()`] secret.
 pub fn hide(text: &str) -> Cow<'_, str> {
     known().hide(text)
+}
+
+/// The name in `NAME=VALUE`, if the whole value is a [`known()`] secret.
+pub fn secret_variable(word: &str) -> Option<String> {
+    let (name, value) = find::assignment(word)?;
+    (hide(&value) == HIDDEN).then_some(name)
 }
 
 /// Masks these from now on.

@@ -2,8 +2,10 @@
 
 use std::path::Path;
 
-use crate::patterns::{among, is_secret, parts};
+use crate::names::{among, is_secret, parts};
 
+/// What stands in the place of a secret.
+pub const HIDDEN: &str = "***";
 /// A shorter value would match all kinds of things.
 const LENGTH_MIN: usize = 6;
 /// Few words of a log are longer.
@@ -37,7 +39,7 @@ impl Secret {
         // No log has `supersecret` by chance.
         let is_coined = is_secret(value.as_bytes()) && value.len() > "passwords".len();
         let is_word = is_lowercase && value.len() <= WORD_MAX && !is_coined || is_amount(value);
-        (value.len() >= LENGTH_MIN && !value.contains(crate::HIDDEN)).then(|| match is_word {
+        (value.len() >= LENGTH_MIN && !value.contains(HIDDEN)).then(|| match is_word {
             true => Secret::Word(value.into()),
             false => Secret::Value(value.into()),
         })

@@ -9,10 +9,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value as Json;
 
-use crate::{Secret, find, spelling};
+use crate::{HIDDEN, Secret, find, spelling};
 
-/// What stands in the place of a secret.
-pub const HIDDEN: &str = "***";
 /// How far from a plain word the name may stand that makes it a secret, in bytes.
 const NAME_DISTANCE_MAX: usize = 256;
 

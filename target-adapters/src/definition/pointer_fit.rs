@@ -114,6 +114,6 @@ mod tests {
             text: text.into(),
             is_for_a_check: true,
         };
-        assert_eq!(fit.remarks(|_| true, |text| text), [unfit]);
+        assert_eq!(fit.remarks(|_| true), [unfit]);
     }
 }

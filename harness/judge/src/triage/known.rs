@@ -102,6 +102,31 @@ pub fn blind_spots(suppressions: &[Suppression]) -> Option<String> {
     (!classes.is_empty()).then(|| format!("suppressions hide {}", Vec::from_iter(classes).join("; ")))
 }
 
+/// What stands for a secret. An export has one `*` for each of its bytes.
+const MASK: &str = "***";
+
+/// A message with the blank of a template for each masked secret. Which values are secrets may differ between two nights.
+fn blanked(message: &str) -> String {
+    let parts = message.as_bytes().chunk_by(|a, b| (*a == b'*') == (*b == b'*'));
+    let parts = parts.map(|it| if it.starts_with(MASK.as_bytes()) { b"#" } else { it });
+    String::from_utf8_lossy(&Vec::from_iter(parts).concat()).into_owned()
+}
+
+/// The case's own value of a variable that was printed with a masked secret.
+fn unmasked(need: &Need, case: &Case) -> Need {
+    let Need::Variable(text) = need else {
+        return need.clone();
+    };
+    let ends = text.split_once(MASK).zip(text.rsplit_once(MASK));
+    let fits = |it: &&Need| match (it, ends) {
+        (Need::Variable(it), Some(((before, _), (_, after)))) => {
+            it.starts_with(before) && it.ends_with(after)
+        }
+        _ => false,
+    };
+    case.trigger.iter().find(fits).unwrap_or(need).clone()
+}
+
 impl Suppression {
     /// The signature of a case, and its trigger if that is proved.
     pub fn of(case: &Case) -> Suppression {
@@ -169,6 +194,7 @@ impl Suppression {
             ),
         ];
         let is_trigger = |own: &Trigger| {
+            let own = &Trigger::from_iter(own.iter().map(|it| unmasked(it, case)));
             let may_be_more =
                 |it: &Need| !case.is_proved() || own.contains(&any_form) && matches!(it, Need::Form(_));
             own.difference(&with_milder(&case.trigger))
@@ -185,7 +211,7 @@ impl Suppression {
                 .any(|it| it.split_once(": ").is_some_and(|it| it.1 == case.former_message));
         texts
             .iter()
-            .all(|(given, actual)| given.is_empty() || given == actual)
+            .all(|(given, actual)| given.is_empty() || blanked(given) == blanked(actual))
             && it.functions.starts_with(&self.functions)
             && (self.anomalies.is_empty() || is_named)
             && (self.triggers().next().is_none() || self.triggers().any(is_trigger))

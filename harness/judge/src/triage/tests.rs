@@ -40,6 +40,28 @@ fn the_suppression_of_a_race_goes_by_its_signature_whatever_shrinking_leaves() {
 }
 
 #[test]
+fn a_suppression_matches_although_its_secrets_were_masked() {
+    let with = |message: &str, needed| {
+        let mut case = test_case(needed, Shrank::Fully);
+        case.signature.message = message.into();
+        case
+    };
+    let printed = Suppression::of(&with("no login with ***", "token=*******"));
+    for (message, needed, fits) in [
+        ("no login with ***", "token=Made1Up", true),
+        ("no login with #", "token=Made1Up", true),
+        ("no login with anybody", "token=Made1Up", false),
+        ("no login with ***", "mode=Made1Up", false),
+    ] {
+        assert_eq!(
+            printed.matches(&with(message, needed)),
+            fits,
+            "{message}, {needed}"
+        );
+    }
+}
+
+#[test]
 fn a_trigger_must_equal_a_proved_one_and_be_part_of_any_other() {
     let suppressions = suppressions_of(&[test_case("clear(), kill", Shrank::Fully)]);
     for (needed, shrank, fits) in [

@@ -49,7 +49,7 @@ pub(crate) fn of_exit(exit: &UnexpectedExit, trace: Option<&Trace>) -> Crash {
     let former = trace.filter(|it| it.has_farewell).map(|_| of_exit(exit, None));
     Crash {
         node: exit.node.clone(),
-        last_words,
+        last_words: quoted(&last_words),
         message,
         functions,
         former_message: former.map(|it| it.message).unwrap_or_default(),
@@ -66,7 +66,7 @@ pub(crate) fn of_panic(node: &str, time: Option<u64>, trace: &Trace) -> Crash {
     Crash {
         node: node.into(),
         time,
-        last_words,
+        last_words: quoted(&last_words),
         is_only_logged: true,
         stack: stack(trace),
         message,
@@ -75,8 +75,14 @@ pub(crate) fn of_panic(node: &str, time: Option<u64>, trace: &Trace) -> Crash {
     }
 }
 
+/// A quote also lacks the secrets that it names itself. A signature keeps their blanks, by which suppressions go.
+fn quoted(text: &str) -> String {
+    let secrets = partita_secrets::known().with(partita_secrets::find::in_output(text.as_bytes()));
+    secrets.hide(text).into_owned()
+}
+
 fn stack(trace: &Trace) -> String {
-    let text = hide(&trace.text);
+    let text = quoted(&trace.text);
     Vec::from_iter(
         text.lines()
             .map(|it| format!("{:.STACK_WIDTH$}", it.replace('\t', "    "))),

@@ -184,6 +184,8 @@ impl HuntDir {
     pub(crate) fn save(&mut self) -> anyhow::Result<()> {
         let runs = self.runs();
         fs::create_dir_all(&runs).with_context(|| format!("can't create `{}`", runs.display()))?;
+        let given = self.corpus.command.iter().chain(&self.corpus.drawn);
+        (self.corpus.secret_variables).extend(given.filter_map(|it| partita_secrets::secret_variable(it)));
         files::write(&self.path, FILE, &serde_json::to_string(&self.corpus)?)?;
         let (kept, latest) = (BTreeSet::from_iter(self.corpus.runs()), runs.join("latest"));
         for run in self.expendable.extract_if(.., |run| !kept.contains(run.as_str())) {

@@ -134,6 +134,9 @@ pub(crate) struct Corpus {
     /// The version of the target in the latest run, if it names one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) target_version: Option<String>,
+    /// The variables whose values are secrets. An export may have nothing but this file to tell them by.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) secret_variables: BTreeSet<String>,
 }
 
 /// The options of `hunt` itself, as they were last given.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value as Json;
 
 use crate::Secret;
-use crate::patterns::among;
+use crate::names::among;
 use crate::secret::{Name, has_letter_and_digit, is_location, is_random};
 
 pub(crate) use self::text::is_named;
@@ -182,7 +182,7 @@ fn add_settings(name: &str, value: &toml::Value, all: &mut Vec<(String, String)>
 }
 
 /// The name and the value in `NAME=VALUE`, also after `--variable=`.
-pub fn assignment(word: &str) -> Option<(String, String)> {
+pub(crate) fn assignment(word: &str) -> Option<(String, String)> {
     let (name, value) = word.trim_start_matches("--variable=").split_once('=')?;
     let is_name = name
         .chars()

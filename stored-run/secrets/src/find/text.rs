@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 
 use aho_corasick::{AhoCorasick, MatchKind};
 
-use crate::patterns::{PARTS, PREFIXES, STEMS, among, assigned, in_name, prefixed, shaped, span};
+use crate::names::{PARTS, PREFIXES, STEMS, among, assigned, in_name, prefixed, shaped, span};
 use crate::secret::Name;
 
 /// These stand before the secret in an `Authorization` header.
