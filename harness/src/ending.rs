@@ -160,10 +160,7 @@ pub(crate) fn verdict_only(directory: &Path, summary: &Summary) -> Run {
 
 impl Ended {
     fn masked(mut run: Run, mut findings: Vec<Findings>) -> Ended {
-        let secrets = Secrets::of(&run);
-        if secrets.hide_in_run(&mut run) {
-            secrets.hide_in(&mut findings);
-        }
+        secrets::hide(&mut run, &mut findings);
         Ended { run, findings }
     }
 

@@ -29,7 +29,6 @@ use super::virtual_time::departures::Departures;
 use super::watchers::Watchers;
 use super::watchers::online_checker::{OnlineChecker, Tap};
 use super::{load, recovery};
-use crate::ending;
 use crate::judge;
 use crate::judge::violations::causes;
 use crate::plan::Load;

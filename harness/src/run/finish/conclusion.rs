@@ -70,7 +70,9 @@ impl Conclusion<'_> {
             run.facts.note(departures::FACT, text);
         }
         // The repeats may take long, and be interrupted.
-        self.warn(partita_stored_run::secrets::close(&run.directory).context("can't hide secrets in the logs"));
+        self.warn(
+            partita_stored_run::secrets::close(&run.directory).context("can't hide secrets in the logs"),
+        );
         let judging = ran.judging.map_err(|error| departures.add_to(error));
         let (summary, judged) = match judging.and_then(|it| it.map(|it| self.settle(it)).transpose()) {
             Ok(Some((summary, history, findings))) => (summary, Some((history, findings))),
