@@ -1,19 +1,23 @@
 //! Removes runs, and parts of them. Links are never followed.
 
-use std::fs::{self, File};
+use std::fs::{self, File, FileType};
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use crate::upgrade::CIRCUMSTANCES;
-use crate::{NODES, RunFile};
+use crate::{NODE_LOG, NODES, RunFile, log_times};
 
 /// How long a killed process may take to exit. Until then it may create files, and it holds its locks.
 pub const DYING: Duration = Duration::from_secs(2);
 
-/// The folders of a run that hold no further runs.
-const FOLDERS: [&str; 5] = [NODES, "scripts", "shared", "node-logs", "image"];
+/// The folders of a run in which its nodes may leave files of any name.
+const FOLDERS_OF_NODES: [&str; 4] = [NODES, "shared", "node-logs", "image"];
+/// The folders with a run's copies of scripts, which keep their names.
+const FOLDERS_OF_SCRIPTS: [&str; 2] = ["scripts/workload", "scripts/model"];
+/// The files in which a run works, and that it leaves only if it is killed.
+const WORKING_FILES: [&str; 2] = [".steps", ".partita"];
 
 /// Whether Partita has made this directory for a run. A plan alone is no run.
 pub fn is_run(directory: &Path) -> bool {
@@ -23,27 +27,70 @@ pub fn is_run(directory: &Path) -> bool {
         && (has(RunFile::Manifest) || (has(RunFile::Plan) || has(RunFile::Scenario)) && has_begun)
 }
 
-/// Something in a run, or in a folder of runs, that Partita has not put there. What nodes leave in their own folders is the run's.
+/// Something in a run, or in a folder of runs, that Partita has not put there.
+///
+/// Most files of a run are known by their names. Nodes and scripts choose their own, so what is in their folders is the run's unless it is
+/// newer than the run's end.
 pub fn foreign_entry(folder: &Path) -> Option<PathBuf> {
-    let is_of_run = is_run(folder);
-    fs::read_dir(folder)
-        .into_iter()
-        .flatten()
-        .flatten()
-        .find_map(|entry| {
-            let (name, path) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
-            let is_file_of_run = RunFile::ALL.iter().any(|it| it.1 == name.trim_end_matches(".gz"))
-                || FOLDERS.contains(&&*name)
-                || name == CIRCUMSTANCES
-                || name.starts_with("case-") && name.ends_with(".toml");
-            match entry.file_type() {
-                _ if is_of_run && is_file_of_run => None,
-                Ok(kind) if kind.is_dir() => foreign_entry(&path),
-                Ok(kind) if kind.is_symlink() && name == "latest" => None,
-                _ if name.starts_with('.') => None,
-                _ => Some(path),
-            }
-        })
+    foreign_below(folder, is_run(folder).then_some(folder))
+}
+
+/// `run` is the run in which this folder lies, or which it is.
+fn foreign_below(folder: &Path, run: Option<&Path>) -> Option<PathBuf> {
+    entries(folder).find_map(|(name, path, kind)| {
+        let within = run.and_then(|it| path.strip_prefix(it).ok()?.to_str());
+        let has_any_names = |it| FOLDERS_OF_NODES.contains(&it) || FOLDERS_OF_SCRIPTS.contains(&it);
+        match run {
+            Some(run) if kind.is_dir() && within.is_some_and(has_any_names) => newer(&path, ended(run)?),
+            _ if kind.is_dir() => foreign_below(&path, if is_run(&path) { Some(&path) } else { run }),
+            _ if kind.is_symlink() && (name == "latest" || name.starts_with(".latest-")) => None,
+            _ if run == Some(folder) && (is_file_of_run(&name) || is_unfinished(&name)) => None,
+            _ => Some(path),
+        }
+    })
+}
+
+/// The name, the path and the type of each entry. Links are not followed.
+fn entries(folder: &Path) -> impl Iterator<Item = (String, PathBuf, FileType)> + use<> {
+    let entries = fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.filter_map(|it| Some((it.file_name().to_string_lossy().into(), it.path(), it.file_type().ok()?)))
+}
+
+fn is_file_of_run(name: &str) -> bool {
+    let case = name.strip_prefix("case-").and_then(|it| it.strip_suffix(".toml"));
+    (RunFile::ALL.iter()).any(|it| it.1 == name.strip_suffix(".gz").unwrap_or(name))
+        || name == CIRCUMSTANCES
+        || case.is_some_and(|number| number.parse::<u32>().is_ok())
+        // Where a file system has no extended attributes, an output has its mark beside it.
+        || name == format!(".{}.partita", RunFile::SmallPlan.name())
+}
+
+/// Whether it is a file of a run that is still being written.
+fn is_unfinished(name: &str) -> bool {
+    let finished = name.strip_prefix('.').or(name.strip_suffix(".tmp"));
+    finished.is_some_and(is_file_of_run) || WORKING_FILES.contains(&name)
+}
+
+/// When a run ended. Its nodes had stopped before it last wrote its manifest or its verdict.
+fn ended(run: &Path) -> Option<SystemTime> {
+    let written = |file: RunFile| file.of(run).metadata().and_then(|it| it.modified()).ok();
+    Some(written(RunFile::Verdict)?).max(written(RunFile::Manifest))
+}
+
+/// A file below this folder that was written after that time.
+fn newer(folder: &Path, time: SystemTime) -> Option<PathBuf> {
+    // Partita frees unused space in the nodes' data and tidies their logs after the verdict, and a replay compiles its scripts.
+    let changes_later = |name: &str| {
+        ["data", "__pycache__", log_times::FILE].contains(&name)
+            || name.starts_with("data-at-")
+            || name.starts_with(NODE_LOG)
+            || folder.ends_with("node-logs") && name.ends_with(".log")
+    };
+    let mut entries = entries(folder).filter(|it| !changes_later(&it.0));
+    entries.find_map(|(_, path, kind)| match kind.is_dir() {
+        true => newer(&path, time),
+        false => (path.symlink_metadata().ok()?.modified().ok()? > time).then_some(path),
+    })
 }
 
 /// Removes a run, if it is there.
@@ -140,11 +187,71 @@ pub fn killed(runs: &Path) -> Vec<PathBuf> {
 
 /// Removes half-written files from a run directory, but none of the nodes' files.
 pub fn remove_unfinished(run: &Path) {
-    let is_unfinished = |name: &str| name.starts_with('.') || name.ends_with(".tmp");
-    for entry in fs::read_dir(run).into_iter().flatten().flatten() {
-        if entry.file_name().to_str().is_some_and(is_unfinished) {
-            // Its writer may have renamed it by now.
-            let _ = fs::remove_file(entry.path());
+    for (_, path, _) in entries(run).filter(|it| is_unfinished(&it.0)) {
+        // Its writer may have renamed it by now.
+        let _ = fs::remove_file(path);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Makes a file that was written so many seconds after the run's verdict.
+    fn write(run: &Path, name: &str, seconds: i32) {
+        let path = run.join(name);
+        fs::create_dir_all(path.with_file_name("")).unwrap();
+        let time = SystemTime::UNIX_EPOCH + Duration::from_secs(1_000_u64.saturating_add_signed(seconds.into()));
+        File::create(path).unwrap().set_modified(time).unwrap();
+    }
+
+    fn run() -> tempfile::TempDir {
+        let run = tempfile::tempdir().unwrap();
+        for (name, seconds) in [
+            ("plan.toml", -9),
+            ("scripts/workload/bank.py", -9),
+            ("nodes/n1/server.conf", -9),
+            ("shared/backup", -1),
+            ("verdict.json", 0),
+            ("nodes/n1/data/wal", 1),
+            ("history.jsonl.gz", 1),
+            ("trace.jsonl.gz.tmp", 1),
+            (".report.html", 1),
+            ("case-12.toml", 2),
+            ("case-12/partita-run.json", 3),
+            ("scripts/workload/__pycache__/bank.pyc", 4),
+        ] {
+            write(run.path(), name, seconds);
+        }
+        run
+    }
+
+    #[test]
+    fn a_run_with_only_its_own_files_is_removed() {
+        let run = run();
+        remove(run.path()).unwrap();
+        assert!(!run.path().exists());
+    }
+
+    #[test]
+    fn a_run_with_a_file_of_the_user_stays_whole() {
+        for name in [
+            ".notes",
+            "notes.tmp",
+            "case-study.toml",
+            "case-12/.notes",
+            "analysis/plan.toml",
+            "scripts/plot.py",
+            "scripts/workload/plot.py",
+            "shared/notes.txt",
+            "nodes/notes.txt",
+            "nodes/n1/analysis/notes.txt",
+        ] {
+            let run = run();
+            write(run.path(), name, 60);
+            remove_unfinished(run.path());
+            assert_eq!(foreign_entry(run.path()), Some(run.path().join(name)));
+            assert!(remove(run.path()).is_err() && run.path().join("plan.toml").exists());
         }
     }
 }

@@ -39,6 +39,8 @@ pub fn write_private(directory: &Path, name: &str, contents: impl AsRef<[u8]>) -
     let written = create_private(&unfinished).and_then(|mut it| it.write_all(contents.as_ref()));
     written
         .and_then(|()| fs::rename(&unfinished, &path))
+        // On a full disk, the half that was written would take the room of smaller files.
+        .inspect_err(|_| drop(fs::remove_file(&unfinished)))
         .map_err(LoadError::unwritable(&path))
 }
 

@@ -117,18 +117,21 @@ fn foreign_in_matrix_run(path: &Path) -> io::Result<Option<PathBuf>> {
     let own = [
         OVER[1].0,
         OVER[1].1,
-        "cells",
-        "plans",
+        "fetched",
         "index.html",
         "summary.md",
         RunFile::Junit.name(),
     ];
-    let mut entries = fs::read_dir(path)?
-        .flatten()
-        .map(|it| (it.file_name(), it.path()));
-    Ok(entries.find_map(|(name, path)| match &*name.to_string_lossy() {
-        "runs" => partita_stored_run::foreign_entry(&path),
-        name => (!own.contains(&name) && !name.starts_with('.')).then_some(path),
+    let is_result = |name: &str| name.strip_suffix(".json").is_some_and(|it| it.parse::<u32>().is_ok());
+    // A file has a dot before its name while it is written.
+    let entries = |folder: &Path| {
+        let named = |it: fs::DirEntry| (it.file_name().to_string_lossy().trim_start_matches('.').to_owned(), it.path());
+        io::Result::Ok(fs::read_dir(folder)?.flatten().map(named))
+    };
+    Ok(entries(path)?.find_map(|(name, entry)| match &*name {
+        "runs" if entry.is_dir() => partita_stored_run::foreign_entry(&entry),
+        "cells" if entry.is_dir() => Some(entries(&entry).ok()?.find(|it| !is_result(&it.0))?.1),
+        name => (!own.contains(&name)).then_some(entry),
     }))
 }
 
@@ -216,6 +219,23 @@ mod tests {
         assert_eq!(Vec::from_iter(names(runs)).join(" "), left);
         keep(Some(2), Some(Some(1)));
         assert_eq!(Vec::from_iter(names(runs)).join(" ") + " older-failure", left);
+    }
+
+    #[test]
+    fn a_file_of_the_user_is_seen_anywhere_in_a_matrix_run() {
+        for name in [".notes", "plans/mine.toml", "cells/notes.json", "runs/.gitignore"] {
+            let home = tempfile::tempdir().unwrap();
+            make(home.path(), "night", OVER[1], "valid", 0);
+            let night = home.path().join("night");
+            let write = |name: &str| {
+                fs::create_dir_all(night.join(name).with_file_name("")).unwrap();
+                fs::write(night.join(name), "").unwrap();
+            };
+            ["cells/00000.json", "cells/.00001.json", ".fetched"].into_iter().for_each(write);
+            assert_eq!(foreign_in_matrix_run(&night).unwrap(), None);
+            write(name);
+            assert!(matches!(remove(&night).unwrap(), Some(Fate::Holds(_))), "{name}");
+        }
     }
 
     #[test]
