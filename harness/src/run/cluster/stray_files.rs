@@ -36,7 +36,10 @@ pub(crate) fn find(run: &RunContext<'_>, launcher: &Launcher, cluster: &Cluster)
         .filter_map(|&it| cluster.status(it).pid())
         .flat_map(procfs::live_family);
     let shared = run.target_options().shared;
-    let is_stray = |file: &PathBuf| !file.starts_with(&own) && !file.starts_with(&shared);
+    // These are the caller's, such as the log of a CI job. Nodes inherit them, and Partita may print to them.
+    let inherited = open_for_writing(std::process::id().cast_signed());
+    let is_stray =
+        |file: &PathBuf| !file.starts_with(&own) && !file.starts_with(&shared) && !inherited.contains(file);
     let mut files = BTreeSet::from_iter(pids.flat_map(open_for_writing).filter(is_stray));
     let mut what = "the nodes write";
     let works_in_folder = |&node: &usize| {
@@ -49,8 +52,7 @@ pub(crate) fn find(run: &RunContext<'_>, launcher: &Launcher, cluster: &Cluster)
     let has_no_data = |&node: &usize| fs::read_dir(cluster.data(node)).is_ok_and(|it| it.count() == 0);
     // A file that is closed again may be anybody's. That is worth telling only if the nodes have stored nothing where they should.
     if files.is_empty() && nodes.iter().all(has_no_data) && nodes.iter().any(works_in_folder) {
-        let printed = open_for_writing(std::process::id().cast_signed());
-        files = &changed(&folder, since) - &printed;
+        files = &changed(&folder, since) - &inherited;
         what = "the nodes have stored nothing in {data}, but while they ran, something wrote";
     }
     let mut names = Vec::from_iter(
