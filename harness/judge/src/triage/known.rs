@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use partita_checker::{Anomaly, AnomalyKind};
-use partita_history::printable;
+use partita_history::{is_printable, printable};
 use partita_stored_run::CheckKind;
 use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
 
 use super::Case;
 use super::signature::{HISTORY, LAGGING, LOST, LOST_OR_STALE, STALE, Signature, UNAVAILABLE, family};
@@ -127,6 +128,19 @@ fn unmasked(need: &Need, case: &Case) -> Need {
     case.trigger.iter().find(fits).unwrap_or(need).clone()
 }
 
+/// A value as TOML on one line, in which a terminal or a page has nothing to escape. Their escapes are not those of TOML, and would spoil it.
+fn literal(value: &Value) -> String {
+    if let Value::Array(items) = value {
+        return format!("[{}]", Vec::from_iter(items.iter().map(literal)).join(", "));
+    }
+    let shown = |char: char| match is_printable(char) {
+        true => char.to_string(),
+        false => format!("\\u{:04X}", u32::from(char)),
+    };
+    // The strings of JSON are strings of TOML too. `##` can begin a command for a CI system.
+    String::from_iter(value.to_string().chars().map(shown)).replace("##", "#\\u0023")
+}
+
 impl Suppression {
     /// The signature of a case, and its trigger if that is proved.
     pub fn of(case: &Case) -> Suppression {
@@ -220,12 +234,41 @@ impl Suppression {
 
     /// The fields that it gives, as `key = value`.
     pub fn fields(&self) -> Vec<String> {
-        let all = toml::to_string(self).unwrap_or_default();
-        let is_unset =
-            |(key, value)| key == "note" || key != "needs" && ["\"\"", "[]", "false"].contains(&value);
-        all.lines()
-            .filter(|it| !it.split_once(" = ").is_some_and(is_unset))
-            .map(str::to_owned)
+        let Suppression {
+            check,
+            family,
+            object,
+            message,
+            refusal,
+            functions,
+            anomalies,
+            trigger,
+            other_triggers,
+            unrepeated,
+            unsettled,
+            note: _,
+        } = self;
+        let all = [
+            ("check", json!(check)),
+            ("family", json!(family)),
+            ("object", json!(object)),
+            ("message", json!(message)),
+            ("refusal", json!(refusal)),
+            ("functions", json!(functions)),
+            ("anomalies", json!(anomalies)),
+            ("needs", json!(trigger)),
+            ("or_needs", json!(other_triggers)),
+            ("unrepeated", json!(unrepeated)),
+            ("unsettled", json!(unsettled)),
+        ];
+        let is_given = |(key, value): &(&str, Value)| match *key {
+            // An empty trigger says that the bug needs nothing.
+            "needs" => !value.is_null(),
+            _ => ![json!(""), json!([]), json!(false)].contains(value),
+        };
+        let given = all.into_iter().filter(is_given);
+        given
+            .map(|(key, value)| format!("{key} = {}", literal(&value)))
             .collect()
     }
 

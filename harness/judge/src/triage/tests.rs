@@ -254,6 +254,12 @@ fn a_headline_says_what_kind_of_thing_each_need_is() {
 }
 
 #[test]
+fn a_shrunk_finding_that_has_no_needs_left_says_so() {
+    let headline = test_case("", Shrank::Partly).headline("register");
+    assert!(headline.ends_with(": needs no fault"), "{headline}");
+}
+
+#[test]
 fn the_news_tell_new_findings_from_ongoing_ones() {
     let mut cases = vec![case("lost write", "kill")];
     assert_eq!(news(&cases).unwrap(), "1 new finding");

@@ -116,7 +116,7 @@ impl Case {
             .cloned()
             .collect::<Trigger>();
         // The trigger has only the faults that came before the violation.
-        let had = match has_fault(&self.trigger) || !self.steps.is_empty() {
+        let had = match has_fault(&self.trigger) || !self.steps.is_empty() && !self.trigger.is_empty() {
             true => format!("its run had {}", described(&self.trigger)),
             false if values.is_empty() => "needs no fault".into(),
             false => format!("needs no fault; its run had {}", described(&values)),

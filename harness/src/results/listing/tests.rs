@@ -2,6 +2,28 @@ use super::*;
 use crate::sample_cases::case;
 
 #[test]
+fn a_printed_suppression_matches_whatever_the_system_has_said() {
+    for said in [
+        "no such key: \u{202e}",
+        "\u{1b}[31m\u{7f}\u{85}\u{2028}\0",
+        "two\nnote = \"\"\n::error::lines",
+        "###[error] ##vso[task]",
+        "''' \"\"\" \\u{1b} \t ä🦀 ``` <b>",
+    ] {
+        let mut case = case("lost write", "kill");
+        (case.signature.message, case.signature.functions) = (said.into(), vec![said.into()]);
+        let listing = Listing {
+            cases: vec![case.clone()],
+            directory: Path::new("hunt"),
+            suppressions: "kv.known.toml".into(),
+        };
+        let printed = crate::text::console::plain(&listing.suppressions());
+        let known = crate::sample_cases::read(&printed[printed.find("\n#").unwrap()..]).unwrap();
+        assert!(known[0].message == said && known[0].matches(&case), "{printed}");
+    }
+}
+
+#[test]
 fn what_the_system_has_said_stays_text() {
     let said = "<script>\u{1b}[2J";
     let case = Case {
