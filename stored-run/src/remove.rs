@@ -53,7 +53,13 @@ fn foreign_below(folder: &Path, run: Option<&Path>) -> Option<PathBuf> {
 /// The name, the path and the type of each entry. Links are not followed.
 fn entries(folder: &Path) -> impl Iterator<Item = (String, PathBuf, FileType)> + use<> {
     let entries = fs::read_dir(folder).into_iter().flatten().flatten();
-    entries.filter_map(|it| Some((it.file_name().to_string_lossy().into(), it.path(), it.file_type().ok()?)))
+    entries.filter_map(|it| {
+        Some((
+            it.file_name().to_string_lossy().into(),
+            it.path(),
+            it.file_type().ok()?,
+        ))
+    })
 }
 
 fn is_file_of_run(name: &str) -> bool {
@@ -201,7 +207,8 @@ mod tests {
     fn write(run: &Path, name: &str, seconds: i32) {
         let path = run.join(name);
         fs::create_dir_all(path.with_file_name("")).unwrap();
-        let time = SystemTime::UNIX_EPOCH + Duration::from_secs(1_000_u64.saturating_add_signed(seconds.into()));
+        let time =
+            SystemTime::UNIX_EPOCH + Duration::from_secs(1_000_u64.saturating_add_signed(seconds.into()));
         File::create(path).unwrap().set_modified(time).unwrap();
     }
 

@@ -1,5 +1,6 @@
 //! `partita hunt TARGET`: searches for a violation with many short runs. The work is done in [`crate::search::hunt`].
 
+mod no_start;
 mod on_machines;
 mod output;
 mod overview;
@@ -17,7 +18,7 @@ use partita_checker::Verdict;
 use serde_json::json;
 
 use self::status::Status;
-use super::overview::add_to_step_summary;
+use super::overview::{add_failure_to_step_summary, add_to_step_summary};
 use super::shrink::progress_text;
 use super::{Failure, last_run, print_json, run_options, say, units};
 use crate::os::files;
@@ -42,7 +43,7 @@ use crate::search::hunt::summary::HuntSummary;
 use crate::search::hunt::{self, FAULTS, Hunt, RUN_SECONDS};
 use crate::search::tally::Tally;
 use crate::text::console::json_result;
-use crate::triage::known;
+use crate::triage::{Case, known};
 
 /// Arguments of `hunt`: the options of `run` that choose the system, and how long to hunt.
 #[derive(clap::Args)]
@@ -144,14 +145,13 @@ impl Arguments {
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let ended = hunt(arguments);
+    let ended = match start(arguments).inspect_err(|failure| no_start::publish(arguments, failure)) {
+        Ok(Start::Here(hunt, jobs, budget)) => night(arguments, *hunt, jobs, budget),
+        Ok(Start::OnMachines(verdict)) => Ok(verdict),
+        Err(failure) => Err(failure),
+    };
     if let Err(failure) = &ended {
-        add_to_step_summary(|| {
-            format!(
-                "## The hunt could not run\n\n{}",
-                markdown::block(&failure.message())
-            )
-        });
+        add_failure_to_step_summary("hunt", failure);
     }
     if arguments.shard.is_some() && HuntDir::exists(&arguments.directory()) {
         if let Err(failure) = &ended
@@ -187,8 +187,16 @@ fn begin_shard(directory: &Path, like: &Path, shard: Shard) -> anyhow::Result<Hu
     Hunt::begin_shard(directory, request, corpus, shard.number)
 }
 
-fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let (given, json, began) = (&arguments.given.0, arguments.json, Instant::now());
+/// Where a hunt runs.
+enum Start {
+    /// With its number of jobs, unless that is measured.
+    Here(Box<Hunt>, Option<usize>, Budget),
+    /// It is over already.
+    OnMachines(Verdict),
+}
+
+fn start(arguments: &Arguments) -> Result<Start, Failure> {
+    let (given, began) = (&arguments.given.0, Instant::now());
     let request = request(arguments).map_err(Failure::Usage)?;
     let hunt = match (&arguments.resume, arguments.like.as_ref().zip(arguments.shard)) {
         (Some(directory), _) => stored::resume(directory),
@@ -214,16 +222,12 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
             if are_remote {
                 let corpus = hunt::initial_state(&plan, varied).map_err(Failure::Usage)?;
                 let manner = manner(arguments, Manner::default());
-                return on_machines::main(
-                    arguments,
-                    Corpus {
-                        known,
-                        manner,
-                        ..corpus
-                    },
-                    &plan,
-                    &directory,
-                );
+                let corpus = Corpus {
+                    known,
+                    manner,
+                    ..corpus
+                };
+                return on_machines::main(arguments, corpus, &plan, &directory).map(Start::OnMachines);
             }
 
             let hosted = simulation::hosted(&plan, varied.contains("nodes")).map_err(Failure::Usage)?;
@@ -254,7 +258,6 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
     let jobs = (!hunt::measures_jobs(requested, &hunt.plan)).then_some(jobs);
     hunt.dir.corpus.manner = manner;
     hunt.dir.save()?;
-    hunt.store_plans()?;
     let budget = Budget {
         began,
         total: manner
@@ -263,23 +266,35 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
         keeps_going: manner.keep_going,
         shrink_time: manner.shrink_time_ms.map(Duration::from_millis),
     };
+    Ok(Start::Here(Box::new(hunt), jobs, budget))
+}
+
+fn night(
+    arguments: &Arguments,
+    mut hunt: Hunt,
+    jobs: Option<usize>,
+    budget: Budget,
+) -> Result<Verdict, Failure> {
+    let json = arguments.json;
     write_so_far(&hunt, budget);
     let (progress, _runtime) = Progress::on_own_thread(json, at_once())?;
     let (status, is_interrupted) = (Status::new(&progress, budget), || progress.is_interrupted());
     status.line(&output::start(&hunt, budget.total));
-    let found = status.during(
-        || match search(&mut hunt, jobs, budget, &status, &is_interrupted)? {
-            // It is reported at once: the machine may be taken away.
-            Some(finding) if arguments.shard.is_some() => Ok(Some((finding, Reproduction::default()))),
-            Some(finding) => {
-                // The violation stands, even if it can't be repeated or shrunk.
-                let looked = look_into(&mut hunt, &finding, budget, &status, &is_interrupted);
-                let reproduction = looked.map_err(|error| hunt.session.error = Some(format!("{error:#}")));
-                anyhow::Ok(Some((finding, reproduction.unwrap_or_default())))
-            }
-            None => Ok(None),
-        },
-    )?;
+    let found =
+        status.during(
+            || match search_and_adopt(&mut hunt, jobs, budget, &status, &is_interrupted)? {
+                // It is reported at once: the machine may be taken away.
+                Some(finding) if arguments.shard.is_some() => Ok(Some((finding, Reproduction::default()))),
+                Some(finding) => {
+                    // The violation stands, even if it can't be repeated or shrunk.
+                    let looked = look_into(&mut hunt, &finding, budget, &status, &is_interrupted);
+                    let reproduction =
+                        looked.map_err(|error| hunt.session.error = Some(format!("{error:#}")));
+                    anyhow::Ok(Some((finding, reproduction.unwrap_or_default())))
+                }
+                None => Ok(None),
+            },
+        )?;
     let summary = HuntSummary::new(&hunt, found, budget.keeps_going, progress.is_interrupted());
     publish(&overview::of(&summary));
     match json {
@@ -305,6 +320,32 @@ fn hunt(arguments: &Arguments) -> Result<Verdict, Failure> {
     Ok(verdict)
 }
 
+/// Searches, and leaves no failing run of this night or an earlier one unrecorded. No error undoes a finding.
+fn search_and_adopt(
+    hunt: &mut Hunt,
+    jobs: Option<usize>,
+    budget: Budget,
+    status: &Status<'_>,
+    is_interrupted: &(dyn Fn() -> bool + Sync),
+) -> anyhow::Result<Option<Finding>> {
+    let has_failed = |hunt: &Hunt| hunt.dir.corpus.cases.iter().any(Case::fails);
+    let adopted = hunt.adopt_failures(budget, is_interrupted);
+    hunt.session.has_unreported = has_failed(hunt);
+    write_so_far(hunt, budget);
+    let searched = adopted
+        .and_then(|()| hunt.store_plans())
+        .and_then(|()| search(hunt, jobs, budget, status, is_interrupted));
+    let adopted = hunt.adopt_failures(budget, is_interrupted);
+    let (found, error) = match searched {
+        Ok(found) => (found, adopted.err()),
+        Err(error) => (None, Some(error)),
+    };
+    let Some(error) = error else { return Ok(found) };
+    hunt.session.error.get_or_insert(format!("{error:#}"));
+    write_so_far(hunt, budget);
+    if has_failed(hunt) { Ok(found) } else { Err(error) }
+}
+
 /// Runs the host, the control, and then the runs. Returns the first violation that is not known.
 fn search(
     hunt: &mut Hunt,
@@ -313,10 +354,18 @@ fn search(
     status: &Status<'_>,
     is_interrupted: &(dyn Fn() -> bool + Sync),
 ) -> anyhow::Result<Option<Finding>> {
-    if let Some(mut hosted) = simulation::hosted(&hunt.plan, hunt.dir.corpus.varied.contains("nodes"))? {
+    let on_save = |hunt: &Hunt| write_so_far(hunt, budget);
+    if let Some(mut hosted) = hunt.hosted()? {
+        hunt.session.is_only_simulated = true;
         let mut progress =
             |it: &Tally| status.set_step(&format!("simulating, {}", units::counted(it.finished, "seed")));
-        let simulated = hunt.simulate(&mut hosted, (jobs, budget), is_interrupted, &mut progress);
+        let simulated = hunt.simulate(
+            &mut hosted,
+            (jobs, budget),
+            is_interrupted,
+            &on_save,
+            &mut progress,
+        );
         let new = Vec::from_iter(
             hunt.dir
                 .corpus
@@ -336,7 +385,7 @@ fn search(
         }
     }
     status.set_step("trying one client and no fault");
-    let failed = control::NO_FAULT.failure(&hunt.plan, &hunt.dir.unused(control::FOLDER), is_interrupted);
+    let failed = control::NO_FAULT.failure(&hunt.plan, &hunt.dir.control(), is_interrupted);
     hunt.session.control = failed.filter(|it| casts_doubt(it, &hunt.plan, &hunt.suppressions));
     if let Some(failed) = &hunt.session.control {
         status.line(&format!("with one client and no fault: {}", failed.shown));
@@ -355,12 +404,9 @@ fn search(
             }
         },
         on_activity: &|activity| status.set_activity(activity),
-        on_save: &|hunt| write_so_far(hunt, budget),
+        on_save: &on_save,
     };
-    runs.run(hunt).inspect_err(|error| {
-        hunt.session.error = Some(format!("{error:#}"));
-        write_so_far(hunt, budget);
-    })
+    runs.run(hunt)
 }
 
 /// Tries whether a violation needs any fault, confirms it, and shrinks it unless the hunt has done so.

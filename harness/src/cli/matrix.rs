@@ -8,7 +8,7 @@ use anyhow::Context;
 use partita_checker::Verdict;
 
 use super::clean::remove_old;
-use super::overview::{self, add_to_step_summary};
+use super::overview::{self, add_failure_to_step_summary, add_to_step_summary};
 use super::{Failure, print, print_json, run_options, say, simulate, units};
 use crate::matrix::{self, MatrixOptions, Parsers, on_machines, scheduler};
 use crate::os::files;
@@ -57,6 +57,10 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
+    run(arguments).inspect_err(|failure| add_failure_to_step_summary("matrix", failure))
+}
+
+fn run(arguments: &Arguments) -> Result<Verdict, Failure> {
     let mut dir = match &arguments.resume {
         Some(directory) if arguments.dry_run => {
             let dir = MatrixDir::read(directory).map_err(Failure::Usage)?;
@@ -65,7 +69,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         }
         Some(directory) => {
             let dir = MatrixDir::resume(directory).map_err(Failure::Usage)?;
-            check_data_loss(&dir.matrix)?;
+            check_data_loss(&dir.matrix).inspect_err(|failure| drop(write_broken(&dir, failure)))?;
             dir
         }
         None => {
@@ -128,12 +132,29 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         ));
     }
     let requests = stored_requests(&dir);
-    scheduler::run_all(&mut dir, &requests, &|number, done| {
+    let ran = scheduler::run_all(&mut dir, &requests, &|number, done| {
         if !arguments.json {
             say(&line(&format!("{}/{all}", number + 1), done));
         }
-    })?;
-    finish(arguments, &dir)
+    });
+    let finished = ran.map_err(Failure::from).and_then(|()| finish(arguments, &dir));
+    finished.or_else(|failure| match write_broken(&dir, &failure) {
+        summary if summary.verdict == Verdict::Invalid => Ok(show(&dir, &summary, arguments.json)),
+        _ => Err(failure),
+    })
+}
+
+/// Writes the pages of a matrix run that can't go on, but no `result.json`, since it can be resumed. A violation outranks the failure.
+fn write_broken(dir: &MatrixDir, failure: &Failure) -> MatrixSummary {
+    let (mut summary, why) = (MatrixSummary::of(dir), failure.message());
+    match summary.verdict {
+        Verdict::Invalid => summary.reason += &format!("; and then the matrix run broke: {why}"),
+        _ => (summary.verdict, summary.reason) = (Verdict::HarnessFailure, why),
+    }
+    if let Err(error) = summary.overview(dir).write() {
+        say(&format!("warning: {error:#}"));
+    }
+    summary
 }
 
 /// What the remaining runs of a matrix run ask for. A run whose words are wrong says so itself, and fails only its own test.
@@ -194,13 +215,17 @@ pub(super) fn in_new_directory(
 pub(super) fn conclude(dir: &MatrixDir, as_json: bool) -> Result<Verdict, Failure> {
     let summary = MatrixSummary::of(dir);
     summary.write(dir)?;
+    Ok(show(dir, &summary, as_json))
+}
+
+fn show(dir: &MatrixDir, summary: &MatrixSummary, as_json: bool) -> Verdict {
     if as_json {
-        print_json(&json(dir, &summary));
+        print_json(&json(dir, summary));
     } else {
         super::print_painted(&overview::text(&summary.overview(dir)));
     }
     add_to_step_summary(|| markdown::markdown(&summary.overview(dir)));
-    Ok(summary.verdict)
+    summary.verdict
 }
 
 fn remove_others(arguments: &Arguments, dir: &MatrixDir) -> anyhow::Result<()> {

@@ -3,9 +3,9 @@
 use partita_checker::Verdict;
 
 use super::terminal::{self, painted};
-use super::{say, units};
+use super::{Failure, say, units};
 use crate::os::files;
-use crate::results::{Overview, PAGE};
+use crate::results::{Overview, PAGE, markdown};
 use crate::text::console::{line, plain};
 
 /// The verdict, each test that has failed, and the findings. A hunt on one machine has no tests, and prints its figures instead.
@@ -32,6 +32,16 @@ pub(super) fn text(it: &Overview<'_>) -> String {
     let size = files::size(&it.directory).map_or_else(|_| "?".into(), units::size);
     let (directory, page) = (it.directory.display(), it.directory.join(PAGE));
     text + &format!("in {directory} ({size}); see {}\n", page.display())
+}
+
+/// Says on the page of a CI job why `what` has no result.
+pub(super) fn add_failure_to_step_summary(what: &str, failure: &Failure) {
+    add_to_step_summary(|| {
+        format!(
+            "## The {what} could not run\n\n{}",
+            markdown::block(&failure.message())
+        )
+    });
 }
 
 /// A CI job whose page lacks the summary still has its verdict.

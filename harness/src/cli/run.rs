@@ -22,7 +22,7 @@ use crate::plan::{Plan, RunRequest};
 use crate::reproduce::confirmation::OwnRepeats;
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::cluster::setup::RunContext;
-use crate::run::directory::Location;
+use crate::run::directory::{Location, Name};
 use crate::run::finish::conclusion::Conclusion;
 use crate::run::job::{Job, Source};
 use crate::run::{controller, phases};
@@ -92,7 +92,11 @@ pub(super) fn main(arguments: Arguments) -> Result<Verdict, Failure> {
         once: job.once,
         is_confirmed: job.is_confirmed,
         no_report: job.no_report,
-        name: job.name.as_deref(),
+        name: match (&job.name, &job.tag) {
+            (Some(name), _) => Name::Given(name),
+            (None, Some(tag)) => Name::Tagged(tag),
+            (None, None) => Name::Usual,
+        },
         store: None,
     };
     perform(&job.applied_to(plan).map_err(Failure::Usage)?, &results)
@@ -141,8 +145,7 @@ pub(super) struct Results<'a> {
     pub(super) is_confirmed: bool,
     /// Whether only the verdict is wanted, as JSON.
     pub(super) no_report: bool,
-    /// The name of the run directory, if it is not the usual one.
-    pub(super) name: Option<&'a str>,
+    pub(super) name: Name<'a>,
     /// For `maelstrom test`.
     pub(super) store: Option<&'a Store>,
 }

@@ -5,8 +5,10 @@
 //! - [`earlier`]: what a matrix run takes over from the one before it.
 //! - [`scheduler`]: runs all tests: in which order, how many at a time, and until when.
 //! - [`run_test`]: runs one test as a child process. [`test_verdict`]: judges its attempts.
+//! - [`adoption`]: the failures that a kill or a full disk has kept from being recorded.
 //! - [`on_machines`]: runs the shards of a matrix run on other machines.
 
+mod adoption;
 mod canary;
 mod config;
 pub(crate) mod earlier;

@@ -11,11 +11,25 @@ use crate::os::own_executable::command;
 use crate::plan::{Plan, RunRequest};
 use crate::reproduce::confirmation::failed_start;
 use crate::reproduce::shrink::triage::{Triage, at_sight};
+use crate::reproduce::unrecorded;
 use crate::results::test::{Attempt, Kind, MatrixTest, TestResult};
 use crate::run::directory;
+use crate::run::job::{Job, Source};
 use crate::run::subprocess::{self, FinishedRun};
 use crate::text::units;
 use crate::triage::known;
+
+const TAG: &str = "test";
+
+/// The tag of the runs of the test at this position. It has the test's number, from 1.
+fn tag(at: usize) -> String {
+    format!("{TAG}{}", at + 1)
+}
+
+/// The position of the test whose runs have this tag.
+pub(super) fn position(tag: &str) -> Option<usize> {
+    tag.strip_prefix(TAG)?.parse::<usize>().ok()?.checked_sub(1)
+}
 
 /// The members needed from the JSON of `partita simulate`.
 #[derive(Deserialize)]
@@ -33,12 +47,12 @@ struct Violation {
     what: String,
 }
 
-/// Runs a test; none if it was interrupted before it had a result. `request` is that of its first try, if it is a run.
+/// Runs the test at position `at`; none if it was interrupted before it had a result. `request` is that of its first try, if it is a run.
 ///
 /// A failed test is repeated `retries` times, to see how often it fails. `keep` is called with its result before each retry,
 /// and `before` is that result if the retry was interrupted. A canary is tried until it is caught.
 pub(crate) fn run_test(
-    test: &MatrixTest,
+    (at, test): (usize, &MatrixTest),
     request: Option<&RunRequest>,
     runs: &Path,
     retries: u32,
@@ -57,7 +71,7 @@ pub(crate) fn run_test(
     };
     if let Some(expected) = &test.canary {
         for words in &test.tries {
-            let attempt = attempt(test, words, timeout, runs)?;
+            let attempt = attempt((at, test), words, timeout, runs)?;
             let is_caught = expected.is_met_by(&attempt.findings);
             attempts.push(attempt);
             if is_caught {
@@ -68,7 +82,7 @@ pub(crate) fn run_test(
         let whole = try_again(
             &mut attempts,
             retries,
-            || attempt(test, words, timeout, runs),
+            || attempt((at, test), words, timeout, runs),
             |so_far| {
                 keep(judge(so_far, true));
             },
@@ -104,7 +118,7 @@ pub(crate) fn sorted(
             continue;
         };
         let shrunk = known::read(&known::file(target)).and_then(|suppressions| {
-            let plan = Plan::of_run(&run, target)?;
+            let plan = unrecorded::plan(&run, target)?;
             done.attempts[at].cases = at_sight(&plan, &run, &suppressions)?;
             keep(TestResult {
                 unfinished: true,
@@ -185,9 +199,14 @@ fn try_again(
     true
 }
 
-fn attempt(test: &MatrixTest, words: &[String], timeout: Duration, runs: &Path) -> Option<Attempt> {
+fn attempt(
+    (at, test): (usize, &MatrixTest),
+    words: &[String],
+    timeout: Duration,
+    runs: &Path,
+) -> Option<Attempt> {
     let ended = match test.kind {
-        Kind::Run => run(test, words, timeout, runs),
+        Kind::Run => run((at, test), words, timeout, runs),
         Kind::Simulation => simulation(words, timeout).map(Some),
     };
     ended.unwrap_or_else(|error| {
@@ -201,12 +220,17 @@ fn attempt(test: &MatrixTest, words: &[String], timeout: Duration, runs: &Path) 
 }
 
 fn run(
-    test: &MatrixTest,
+    (at, test): (usize, &MatrixTest),
     words: &[String],
     timeout: Duration,
     runs: &Path,
 ) -> anyhow::Result<Option<Attempt>> {
-    let outcome = subprocess::run_words(words, timeout, runs)?;
+    let job = Job {
+        source: Source::Request(words.to_vec()),
+        tag: Some(tag(at)),
+        ..Job::default()
+    };
+    let outcome = subprocess::run_job(&job, timeout, runs, &|| false)?;
     // A violation found before the interruption counts.
     if outcome.end_reason() == EndReason::Interrupted && outcome.verdict != Verdict::Invalid {
         return Ok(None);
@@ -216,8 +240,13 @@ fn run(
         // Data that can't be removed does not change the verdict.
         let _ = directory::remove_data(&outcome.run_dir);
     }
+    Ok(Some(attempt_of(outcome, words)))
+}
+
+/// The run that these words have started, as an attempt.
+pub(super) fn attempt_of(outcome: FinishedRun, words: &[String]) -> Attempt {
     let name = outcome.run_dir.file_name();
-    Ok(Some(Attempt {
+    Attempt {
         verdict: outcome.verdict,
         findings: outcome.findings(),
         unjudged: outcome.left_open().is_some(),
@@ -233,7 +262,7 @@ fn run(
         faults: outcome.summary.faults,
         seeds: 0,
         cases: Vec::new(),
-    }))
+    }
 }
 
 fn simulation(words: &[String], timeout: Duration) -> anyhow::Result<Attempt> {

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use partita_checker::Verdict;
 
+use super::adoption::adopt_failures;
 use super::run_test::{run_test, sorted, with_crashes_at_start};
 use crate::os::jobs::{self, Job};
 use crate::plan::RunRequest;
@@ -32,6 +33,7 @@ pub(crate) fn run_all(
     requests: &BTreeMap<usize, RunRequest>,
     finished: &dyn Fn(usize, &TestResult),
 ) -> anyhow::Result<()> {
+    adopt_failures(dir)?;
     let deadline = dir.time_left().and_then(|left| Instant::now().checked_add(left));
     let tests = dir.matrix.tests.clone();
     for batch in dir
@@ -44,6 +46,7 @@ pub(crate) fn run_all(
         };
         run_batch(dir, requests, batch, jobs, deadline, finished)?;
     }
+    adopt_failures(dir)?;
     count_crashes_at_start(dir, requests, finished)
 }
 
@@ -100,7 +103,7 @@ fn run_batch(
     let work = |number: usize, job: &Job<(usize, TestResult)>| {
         let keep = |done| job.send((number, done));
         let (request, before) = (requests.get(&number), before.get(&number).cloned());
-        if let Some(done) = run_test(&tests[number], request, &runs, retries, before, &keep) {
+        if let Some(done) = run_test((number, &tests[number]), request, &runs, retries, before, &keep) {
             keep(match request {
                 Some(request) => sorted(&tests[number], done, &request.target, &runs, shrink_time, &keep),
                 None => done,

@@ -6,6 +6,7 @@
 //! - [`shrink`] finds the smallest plan, or the smallest history, that still fails.
 //! - [`small_run`] keeps a run of the shrunk plan with its cause, and [`starts`] knows the options of each start in a test case.
 //! - [`confirmation`] has the runs that follow a violation. Of those, [`on_ext4`] says whether a violation on strict disks needs them.
+//! - [`unrecorded`] finds the failing runs that a hunt or a matrix run has lost track of.
 //! - [`bug_report`] packs a page for a tracker, and an archive that repeats the run elsewhere.
 
 pub(crate) mod bug_report;
@@ -18,3 +19,4 @@ pub(crate) mod replay_until;
 pub(crate) mod shrink;
 pub(crate) mod small_run;
 mod starts;
+pub(crate) mod unrecorded;

@@ -30,6 +30,23 @@ pub(crate) fn check(directory: &Path) -> anyhow::Result<()> {
         .try_for_each(|it| check_one(directory, it))
 }
 
+/// Whether a hunt has written its result into this directory.
+pub(crate) fn is_of_hunt(directory: &Path) -> bool {
+    files::read(&directory.join(JUNIT.0)).is_ok_and(|it| it.contains(JUNIT.1[0]))
+}
+
+/// Frees the room of the largest file of a result.
+pub(crate) fn remove_page(directory: &Path) {
+    remove(directory, HTML);
+}
+
+/// Leaves a file of another kind. Whoever writes the next result reports what is wrong with the directory.
+fn remove(directory: &Path, output: Output) {
+    if check_one(directory, output).is_ok() {
+        let _ = std::fs::remove_file(directory.join(output.0));
+    }
+}
+
 /// Refuses a directory whose [`RESULT`] is not that of a matrix run.
 pub(super) fn check_result(directory: &Path) -> anyhow::Result<()> {
     check_one(directory, (RESULT, &[r#""tally":"#]))
@@ -51,25 +68,29 @@ fn check_one(directory: &Path, (name, signs): Output) -> anyhow::Result<()> {
 }
 
 impl Overview<'_> {
-    /// Writes the page, the Markdown and the JUnit file.
+    /// Writes the Markdown, the JUnit file and the page. None of an earlier result stays: on a full disk, those make room for the new ones,
+    /// of which the small come first.
     ///
     /// # Errors
     /// The first, after the other files were written.
     pub(crate) fn write(&self) -> anyhow::Result<()> {
         partita_stored_run::secrets::recall(&self.directory);
         let texts = [
-            (HTML, page::page(self)),
             (MARKDOWN, markdown::markdown(self)),
             (JUNIT, junit::junit(self)),
+            (HTML, page::page(self)),
         ];
-        let written = texts.map(|(output, text)| {
-            check_one(&self.directory, output)?;
-            files::write(&self.directory, output.0, &partita_secrets::hide(&text))?;
+        let write = |(output, text): &(Output, String)| {
+            check_one(&self.directory, *output)?;
+            files::write(&self.directory, output.0, &partita_secrets::hide(text))?;
             // These hide secrets, and a CI system may read them as another user.
             let readable = std::os::unix::fs::PermissionsExt::from_mode(0o644);
-            Ok(std::fs::set_permissions(self.directory.join(output.0), readable)?)
-        });
-        written.into_iter().collect()
+            anyhow::Ok(std::fs::set_permissions(self.directory.join(output.0), readable)?)
+        };
+        texts.iter().try_for_each(write).or_else(|_| {
+            texts.iter().for_each(|it| remove(&self.directory, it.0));
+            texts.each_ref().map(write).into_iter().collect()
+        })
     }
 }
 

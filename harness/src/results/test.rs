@@ -97,14 +97,17 @@ pub(crate) struct Attempt {
 }
 
 impl MatrixTest {
+    /// Its target as its command line has it, which for a definition is a path.
+    pub(crate) fn target_as_named(&self) -> &str {
+        self.tries
+            .first()
+            .and_then(|words| words.get(1))
+            .unwrap_or(&self.target)
+    }
+
     /// The file with the suppressions of its target.
     pub(crate) fn suppressions(&self) -> PathBuf {
-        known::file(
-            self.tries
-                .first()
-                .and_then(|words| words.get(1))
-                .unwrap_or(&self.target),
-        )
+        known::file(self.target_as_named())
     }
 }
 

@@ -23,6 +23,8 @@ pub(crate) struct Job {
     pub(crate) source: Source,
     /// The name of the run directory, if it is not the usual one.
     pub(crate) name: Option<String>,
+    /// See [`Name::Tagged`](super::directory::Name::Tagged).
+    pub(crate) tag: Option<String>,
     /// Whether the nodes' data stays after a valid run, too.
     pub(crate) keep_data: bool,
     /// Whether the parent repeats a violation itself, as far as it wants to.

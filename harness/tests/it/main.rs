@@ -56,6 +56,7 @@ mod life_cycle;
 mod liveness;
 mod logs;
 mod longer_runs;
+mod lost_nights;
 mod maelstrom;
 mod maelstrom_command;
 mod maelstrom_network;

@@ -25,8 +25,19 @@ fn says(change: (&str, &str), line: &str, code: i32, phrases: &[&str]) {
         )
         .unwrap();
         let line = line.replace("3s", &format!("{}s", 3 * factor));
-        let mut command = partita(&Vec::from_iter(line.split(' ')));
-        let output = command
+        // The nodes inherit a file that the caller has open, which is none of theirs.
+        let (command, mut shell) = (
+            partita(&Vec::from_iter(line.split(' '))),
+            std::process::Command::new("sh"),
+        );
+        let output = (shell.args(["-c", "exec \"$0\" \"$@\" 3>>job.log"]))
+            .arg(command.get_program())
+            .args(command.get_args())
+            .envs(
+                command
+                    .get_envs()
+                    .filter_map(|(name, value)| Some((name, value?))),
+            )
             .current_dir(&folder)
             .env("TMPDIR", folder.path())
             .output()

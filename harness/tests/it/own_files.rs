@@ -65,6 +65,13 @@ fn a_resumed_hunt_keeps_what_is_not_its_own_and_each_run_that_fails() {
     let told = result(&home, "hunt --resume hunt", &[1]);
     let repeats = told["groups"][0]["cases"][0]["recent"].as_u64().unwrap();
     assert!(repeats > 0 && runs() >= runs_before + repeats, "{told}");
+    let names = crate::lost_nights::runs(&hunt.join("runs"));
+    let tagged = names.iter().filter(|it| it.contains("Z-hunt-kv-")).count() as u64;
+    assert_eq!(
+        tagged,
+        runs() - runs_before,
+        "a later night knows its runs by that"
+    );
 
     // The suppression names this bug, and the hunt has an example of it.
     let runs_before = runs();

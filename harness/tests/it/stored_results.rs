@@ -144,4 +144,9 @@ fn the_next_matrix_run_carries_a_stored_finding_over() {
     );
     let first = told["cells"][0]["name"].as_str().unwrap();
     assert!(first.starts_with("kv ") && first.ends_with(" seed 7"), "{told}");
+    let run = told["cells"][0]["attempts"][0]["run"].as_str().unwrap();
+    assert!(
+        run.contains("Z-test1-kv-"),
+        "a resumed one knows its runs by that: {run}"
+    );
 }

@@ -9,6 +9,7 @@ use super::super::{run_options, say};
 use crate::os::own_executable::command;
 use crate::plan::Plan;
 use crate::search::hunt::directory::HuntDir;
+use crate::search::hunt::saved_state::Corpus;
 use crate::search::hunt::{self, Hunt};
 use crate::triage::known;
 
@@ -57,8 +58,7 @@ pub(super) fn resume_or_begin(
 /// The directory of a hunt in the system of this plan, or in another variant of it.
 fn open(directory: &Path, plan: &Plan) -> anyhow::Result<HuntDir> {
     let dir = HuntDir::resume(directory)?;
-    let stored = dir.corpus.command.get(1).map(|it| known::file(it));
-    if stored.as_ref().and_then(|it| it.file_name()) != known::file(plan.target_as_named()).file_name() {
+    if !has_target(&dir.corpus, plan.target_as_named()) {
         bail!(
             "the hunt in `{}` has other options, with another target (`{}`): name another --dir, or use --resume",
             directory.display(),
@@ -66,6 +66,12 @@ fn open(directory: &Path, plan: &Plan) -> anyhow::Result<HuntDir> {
         );
     }
     Ok(dir)
+}
+
+/// Whether the hunt is in this target, or in another variant of it.
+pub(super) fn has_target(corpus: &Corpus, target: &str) -> bool {
+    let stored = corpus.command.get(1).map(|it| known::file(it));
+    stored.as_ref().and_then(|it| it.file_name()) == known::file(target).file_name()
 }
 
 /// A stored command line, with each of its files where today's has it.

@@ -119,7 +119,7 @@ fn test(flags: &TestFlags) -> Result<Verdict, Failure> {
         once: false,
         is_confirmed: false,
         no_report: false,
-        name: Some(&store.name),
+        name: crate::run::directory::Name::Given(&store.name),
         store: Some(&store),
     };
     let verdict = run::perform(&plan, &results);

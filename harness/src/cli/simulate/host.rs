@@ -66,13 +66,16 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
         all_shrink_time: shrink_time.saturating_mul(SHRINK_TIMES_MAX),
         scenarios: Vec::from_iter(scenario),
         runs: &arguments.runs_dir,
+        tag: None,
+        on_finding: &|_| Ok(()),
     };
-    let mut totals = search.run(&mut arguments.progress()).map_err(Failure::Usage)?;
+    let mut searched = search.run(&mut arguments.progress()).map_err(Failure::Usage)?;
     let processor_seconds = processor_seconds();
-    if !arguments.quiet && !search.shrink_time.is_zero() && totals.tally.violated > 0 {
+    if !arguments.quiet && !search.shrink_time.is_zero() && searched.totals.tally.violated > 0 {
         say("shrinking the findings");
     }
-    let mut directories = search.keep_examples(&mut totals);
+    let mut directories = search.shrink_examples(&mut searched);
+    let totals = searched.totals;
     let mut kept = None;
     if let Some(directory) =
         asked_for.filter(|_| totals.error.is_none() && (directories.is_empty() || named.is_some()))

@@ -24,7 +24,7 @@ const TRIES: u64 = 3;
 /// A case for each finding of a run, so that a known one does not hide another. Each gets a plan in the run. Nothing is run.
 ///
 /// # Errors
-/// When the run can't be read, or a plan can't be written into it.
+/// When the run can't be read.
 pub(crate) fn at_sight(plan: &Plan, run: &Path, suppressions: &[Suppression]) -> anyhow::Result<Vec<Case>> {
     let (violations, mut cases) = (Violations::read(run, plan)?, Vec::new());
     let case = |it: &Violation| {
@@ -77,7 +77,10 @@ pub(crate) fn at_sight(plan: &Plan, run: &Path, suppressions: &[Suppression]) ->
         (case.count, case.recent, case.first_seen, case.last_seen) = (1, 1, now.clone(), now.clone());
         case.run = Path::new("runs").join(run.file_name().unwrap_or_default());
         (case.plan, case.known) = (format!("case-{number}.toml"), known::note(suppressions, case));
-        files::write(run, &case.plan, &case.saved_plan)?;
+        // A full disk must not cost the finding. It then counts as one whose run is gone, and still has the text of its plan.
+        if files::write(run, &case.plan, &case.saved_plan).is_err() {
+            case.plan.clear();
+        }
     }
     Ok(cases)
 }
@@ -164,6 +167,7 @@ impl Triage<'_> {
                 .among(self.earlier)
                 .is_none_or(|at| !self.earlier[at].has_shrunk_run());
         !self.time_for_one_of(1).is_zero()
+            && case.has_run()
             && !case.is_sql()
             && (lacks_example || may_have_trigger && !is_suppressed_anyway)
     }

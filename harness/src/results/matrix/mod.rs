@@ -193,12 +193,11 @@ impl MatrixDir {
         })
     }
 
-    /// Stores the result of a test.
+    /// Stores the result of a test. It counts even if it can't be written.
     pub(crate) fn keep(&mut self, number: usize, done: TestResult) -> anyhow::Result<()> {
         let text = serde_json::to_string_pretty(&done)?;
-        files::write(&self.directory.join("cells"), &test_file(number), &text)?;
         self.done.insert(number, done);
-        Ok(())
+        files::write(&self.directory.join("cells"), &test_file(number), &text)
     }
 
     /// The positions of the tests that still have to run, or to be repeated.

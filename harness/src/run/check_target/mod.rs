@@ -19,7 +19,7 @@ use crate::registry::consistency::Consistency;
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::cluster::setup::RunContext;
 use crate::run::control::{self, Ending};
-use crate::run::directory::Location;
+use crate::run::directory::{Location, Name};
 use crate::run::progress::OnInterrupt;
 use crate::verdict::failure::{Failure, usage};
 use partita_nemesis::sandbox;
@@ -109,7 +109,7 @@ pub(crate) fn check_target(system: &System) -> Result<TargetCheck, Failure> {
     let sandbox = sandbox::enter(plan.sandbox_options()).map_err(|error| Failure::Harness(error.into()))?;
     let location = Location {
         runs: &folder,
-        name: None,
+        name: Name::Usual,
     };
     let run = RunContext::new(&plan, programs, sandbox, location, began, true, |_| OnInterrupt {
         early: "ending early",

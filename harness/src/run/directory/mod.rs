@@ -24,8 +24,21 @@ use crate::text::units::stamp;
 #[derive(Clone, Copy)]
 pub(crate) struct Location<'a> {
     pub(crate) runs: &'a Path,
-    /// Its name, if that is not the usual one.
-    pub(crate) name: Option<&'a str>,
+    pub(crate) name: Name<'a>,
+}
+
+/// How a run directory is named.
+#[derive(Clone, Copy)]
+pub(crate) enum Name<'a> {
+    Usual,
+    /// The usual name with this word after the time. By that [tag](tag_of), a hunt or a matrix run knows the runs that it has made.
+    Tagged(&'a str),
+    Given(&'a str),
+}
+
+/// The word after the time in the name of a run.
+pub(crate) fn tag_of(name: &str) -> Option<&str> {
+    name.split('-').nth(1)
 }
 
 /// Creates a run directory with its plan in it. The plan stays locked while the controller lives, which is how `clean` tells a
@@ -39,15 +52,16 @@ pub(crate) fn create(
     started: SystemTime,
 ) -> anyhow::Result<(PathBuf, File)> {
     let (runs, time) = (location.runs, stamp(started));
-    let usual = format!("{time}{}", name_after_time(plan));
-    let cannot = || {
-        let remedy = location.name.map_or("; name another with --runs-dir", |_| "");
-        format!("can't create a run directory in `{}`{remedy}", runs.display())
+    let (name, remedy) = match location.name {
+        Name::Usual => (time + &name_after_time(plan), "; name another with --runs-dir"),
+        Name::Tagged(tag) => (format!("{time}-{tag}{}", name_after_time(plan)), ""),
+        Name::Given(name) => (name.to_owned(), ""),
     };
+    let cannot = || format!("can't create a run directory in `{}`{remedy}", runs.display());
     check_link(&runs.join("latest"))?;
     fs::create_dir_all(runs).with_context(cannot)?;
     let runs = runs.canonicalize().with_context(cannot)?;
-    let directory = create_unique(&runs, location.name.unwrap_or(&usual)).with_context(cannot)?;
+    let directory = create_unique(&runs, &name).with_context(cannot)?;
     partita_stored_run::close_directory(&directory).with_context(cannot)?;
     for node in &plan.nodes {
         fs::create_dir_all(node_directory(&directory, node).join("data")).with_context(cannot)?;

@@ -122,10 +122,21 @@ fn foreign_in_matrix_run(path: &Path) -> io::Result<Option<PathBuf>> {
         "summary.md",
         RunFile::Junit.name(),
     ];
-    let is_result = |name: &str| name.strip_suffix(".json").is_some_and(|it| it.parse::<u32>().is_ok());
+    let is_result = |name: &str| {
+        name.strip_suffix(".json")
+            .is_some_and(|it| it.parse::<u32>().is_ok())
+    };
     // A file has a dot before its name while it is written.
     let entries = |folder: &Path| {
-        let named = |it: fs::DirEntry| (it.file_name().to_string_lossy().trim_start_matches('.').to_owned(), it.path());
+        let named = |it: fs::DirEntry| {
+            (
+                it.file_name()
+                    .to_string_lossy()
+                    .trim_start_matches('.')
+                    .to_owned(),
+                it.path(),
+            )
+        };
         io::Result::Ok(fs::read_dir(folder)?.flatten().map(named))
     };
     Ok(entries(path)?.find_map(|(name, entry)| match &*name {
@@ -231,7 +242,9 @@ mod tests {
                 fs::create_dir_all(night.join(name).with_file_name("")).unwrap();
                 fs::write(night.join(name), "").unwrap();
             };
-            ["cells/00000.json", "cells/.00001.json", ".fetched"].into_iter().for_each(write);
+            ["cells/00000.json", "cells/.00001.json", ".fetched"]
+                .into_iter()
+                .for_each(write);
             assert_eq!(foreign_in_matrix_run(&night).unwrap(), None);
             write(name);
             assert!(matches!(remove(&night).unwrap(), Some(Fate::Holds(_))), "{name}");

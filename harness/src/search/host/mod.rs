@@ -3,6 +3,7 @@
 //! - [`Hosted`]: the definition, and what each seed draws from it. [`process`]: its program.
 //! - [`seed`]: runs one scenario, and has it judged. [`evidence`]: what the judge is given.
 //! - [`search`]: many seeds, on all cores. [`shrink`]: the smallest scenario of a finding. [`store`]: a run as a directory.
+//! - [`tested`]: the seeds that count as tries of a finding.
 
 mod evidence;
 mod process;
@@ -10,6 +11,7 @@ pub(crate) mod search;
 pub(crate) mod seed;
 pub(crate) mod shrink;
 pub(crate) mod store;
+mod tested;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

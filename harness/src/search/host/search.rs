@@ -1,27 +1,28 @@
-//! Runs many seeds of a host, counts their findings, and keeps a shrunk run of each new one.
+//! Runs many seeds of a host, and counts their findings. [`examples`] stores a run of each.
+
+mod examples;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use partita_checker::Verdict;
 use partita_history::printable;
 use partita_simulator::{CallOutcome, Phase, Scenario};
-use partita_stored_run::RunFile;
 
+use self::examples::Examples;
+use super::Hosted;
 use super::process::OPTIONAL_COMMANDS;
 use super::seed::{Judged, Runner};
-use super::{Hosted, shrink, store};
+use super::tested::Tested;
 use crate::os::jobs;
 use crate::search::driver::{Driver, Turn};
 use crate::search::tally::{Ending, Summary, Tally};
-use crate::simulate::run_directory::RunDirectory;
-use crate::simulate::scenario_file;
 use crate::text::units::counted;
-use crate::triage::{Case, Shrank, are_known};
+use crate::triage::{Case, are_known};
 
 /// How many of the first seeds run twice, to see whether the host repeats them.
 const REPEATED_SEEDS: u64 = 4;
@@ -35,8 +36,18 @@ pub(crate) struct HostSearch<'a> {
     /// For each new finding, and for all of them.
     pub(crate) shrink_time: Duration,
     pub(crate) all_shrink_time: Duration,
-    /// Where the runs are kept.
+    /// Where the runs are kept, and the [tag](crate::run::directory::tag_of) in their names.
     pub(crate) runs: &'a Path,
+    pub(crate) tag: Option<&'a str>,
+    /// Called when a finding has got its run, or a smaller one. No seed begins meanwhile, and an error ends the search.
+    pub(crate) on_finding: &'a (dyn Fn(&Totals) -> anyhow::Result<()> + Sync),
+}
+
+/// What has come of a search.
+pub(crate) struct Searched {
+    pub(crate) totals: Totals,
+    pub(crate) tested: Tested,
+    examples: Examples,
 }
 
 /// What the seeds have done and found.
@@ -44,8 +55,6 @@ pub(crate) struct HostSearch<'a> {
 pub(crate) struct Totals {
     pub(crate) tally: Tally,
     pub(crate) cases: Vec<Case>,
-    /// For each case that fails: the run in which it came soonest.
-    examples: BTreeMap<usize, (Arc<Judged>, Case)>,
     /// The changes of the leader.
     pub(crate) elections: u64,
     pub(crate) operations: u64,
@@ -70,10 +79,14 @@ impl HostSearch<'_> {
     ///
     /// # Errors
     /// When the host can't be started.
-    pub(crate) fn run(&self, progress: &mut dyn FnMut(&Tally)) -> anyhow::Result<Totals> {
-        let mut totals = Totals {
-            commands: Runner::new(self.hosted).commands()?,
-            ..Totals::default()
+    pub(crate) fn run(&self, progress: &mut dyn FnMut(&Tally)) -> anyhow::Result<Searched> {
+        let mut searched = Searched {
+            totals: Totals {
+                commands: Runner::new(self.hosted).commands()?,
+                ..Totals::default()
+            },
+            tested: Tested::default(),
+            examples: Examples::new(),
         };
         let runners = Vec::from_iter((0..self.driver.jobs).map(|_| Mutex::new(None)));
         // A run that can't be repeated for its report must have its messages and logs at once.
@@ -98,130 +111,31 @@ impl HostSearch<'_> {
         };
         let mut take = |_, tried: anyhow::Result<(Vec<Case>, Judged, bool)>| {
             let (cases, judged, differs) = tried?;
+            let totals = &mut searched.totals;
             totals.unrepeated = totals.unrepeated.or(differs.then_some(judged.scenario.seed));
             let error = judged.error.clone().map(anyhow::Error::msg);
-            let ending = totals.add(judged, cases);
+            let ending = totals.add(&judged, &cases);
             totals.tally.add(&ending);
-            error.map_or(Ok(ending), Err)
+            for case in &mut totals.cases {
+                (case.tries.recent_hits, case.tries.recent_runs) = (case.count, totals.tally.finished);
+            }
+            searched.tested.add(&judged, self.hosted);
+            let kept = self.take_examples(&mut searched, judged, cases);
+            error.map_or(kept.map(|()| ending), Err)
         };
         let count = stored.saturating_add(self.seeds.end - self.seeds.start);
         let began = Instant::now();
         let driven = self.driver.each_seed(0..count, run, &mut take, progress);
+        let totals = &mut searched.totals;
         totals.tally.wall = began.elapsed();
         totals.error = driven.map_or_else(|error| Some(format!("{error:#}")), |it| it.1);
         totals.is_interrupted = (self.driver.is_interrupted)();
-        drop(runners);
-        for case in &mut totals.cases {
-            case.tries.add(case.count, totals.tally.finished);
-        }
-        Ok(totals)
+        Ok(searched)
     }
-
-    /// Repeats, shrinks and stores the example of each case that fails. Returns the directories.
-    pub(crate) fn keep_examples(&self, totals: &mut Totals) -> Vec<RunDirectory> {
-        let (began, examples) = (
-            Instant::now(),
-            Vec::from_iter(std::mem::take(&mut totals.examples)),
-        );
-        let keep = |(at, (judged, case)): (usize, (Arc<Judged>, Case))| {
-            let until = self
-                .all_shrink_time
-                .min(began.elapsed().saturating_add(self.shrink_time));
-            let is_over = || began.elapsed() >= until || (self.driver.is_interrupted)();
-            (at, judged.scenario.seed, self.keep(judged, case, &is_over))
-        };
-        let mut directories = Vec::new();
-        for (at, seed, kept) in jobs::map(self.driver.jobs, examples.into_iter(), keep) {
-            match kept {
-                Ok((example, directory)) => {
-                    totals.unrepeated = totals.unrepeated.or((!example.repeats()).then_some(seed));
-                    adopt(&mut totals.cases[at], example);
-                    directories.push(directory);
-                }
-                Err(error) => drop(
-                    totals
-                        .error
-                        .get_or_insert(format!("a run could not be kept: {error:#}")),
-                ),
-            }
-        }
-        directories
-    }
-
-    fn keep(
-        &self,
-        first: Arc<Judged>,
-        case: Case,
-        is_over: &dyn Fn() -> bool,
-    ) -> anyhow::Result<(Case, RunDirectory)> {
-        jobs::own_processors()(0);
-        let mut runner = Runner::new(self.hosted);
-        let with_case = |judged: Judged| {
-            let mut cases = judged.cases(self.hosted).into_iter();
-            Some((cases.find(|it| it.signature == case.signature)?, Arc::new(judged)))
-        };
-        // A host that has hung is not asked to do so again.
-        let is_whole = first.error.is_none();
-        let again = is_whole
-            .then(|| runner.replay(&first.scenario, true).ok())
-            .flatten();
-        let (mut example, judged) = match again.filter(|it| it.is_like(&first)).and_then(with_case) {
-            None if is_whole => (
-                Case {
-                    shrank: Shrank::NotRepeated,
-                    ..case.clone()
-                },
-                first,
-            ),
-            None => (case.clone(), first),
-            Some(whole) if is_over() => whole,
-            Some(whole) => {
-                let small = shrink::shrink(&mut runner, &first.scenario, &case.signature, is_over);
-                let small = runner.replay(&small, true).ok().and_then(with_case);
-                small.map_or(whole, |(case, judged)| {
-                    let (mut steps, was_shrunk) = (shrink::steps(&judged.scenario), true);
-                    if is_over() {
-                        steps = vec![format!(
-                            "{}; the time for shrinking ran out, and `partita shrink RUN` goes on",
-                            steps[0]
-                        )];
-                    }
-                    (
-                        Case {
-                            steps,
-                            was_shrunk,
-                            ..case
-                        },
-                        judged,
-                    )
-                })
-            }
-        };
-        let directory = RunDirectory::create(None, self.runs, &self.hosted.host.name)?;
-        example.saved_plan = scenario_file::text(&judged.scenario)?;
-        (example.run, example.plan) = (directory.path.clone(), RunFile::Scenario.name().into());
-        store::write(self.hosted, &judged, Some(&example), &directory)?;
-        Ok((example, directory))
-    }
-}
-
-/// Makes a stored run the example of a case, which keeps its counts.
-fn adopt(case: &mut Case, mut example: Case) {
-    example.add_names(&case.anomalies);
-    example.add_followed(&case.followed);
-    *case = Case {
-        count: case.count,
-        recent: case.recent,
-        tries: case.tries,
-        known: None,
-        first_seen: std::mem::take(&mut case.first_seen),
-        last_seen: std::mem::take(&mut case.last_seen),
-        ..example
-    };
 }
 
 impl Totals {
-    fn add(&mut self, judged: Judged, cases: Vec<Case>) -> Ending {
+    fn add(&mut self, judged: &Judged, cases: &[Case]) -> Ending {
         let (report, summary) = (&judged.run.recorded.report, &judged.summary);
         self.elections += report.counts.leaderships.saturating_sub(1);
         let succeeded = judged
@@ -239,7 +153,7 @@ impl Totals {
         let told = |why: &str| format!("seed {}: {}", report.seed, printable(why));
         let open = summary.checks.iter().find(|it| it.verdict == Verdict::Unknown);
         let ending = match open {
-            _ if !cases.is_empty() && !are_known(&cases) => Ending::Violated,
+            _ if !cases.is_empty() && !are_known(cases) => Ending::Violated,
             Some(check) => {
                 self.unjudged.get_or_insert_with(|| told(&check.reason));
                 Ending::Unjudged
@@ -251,17 +165,8 @@ impl Totals {
                 Ending::TooLittle
             }
         };
-        let judged = Arc::new(judged);
         for case in cases {
-            let at = case.clone().add_to(&mut self.cases);
-            if case.fails()
-                && self
-                    .examples
-                    .get(&at)
-                    .is_none_or(|old| size(&case) < size(&old.1))
-            {
-                self.examples.insert(at, (Arc::clone(&judged), case));
-            }
+            case.clone().add_to(&mut self.cases);
         }
         ending
     }
@@ -313,9 +218,4 @@ impl Totals {
             error: self.error.clone(),
         }
     }
-}
-
-/// Examples with less before their violation shrink sooner.
-fn size(case: &Case) -> (u64, usize) {
-    (case.site.time.unwrap_or(u64::MAX), case.trigger.len())
 }

@@ -1,6 +1,7 @@
 //! Runs one scenario on a host, and has it judged.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::SystemTime;
 
 use anyhow::{Context, anyhow};
@@ -9,15 +10,15 @@ use partita_checker::Model;
 use partita_history::{History, OpEvent, printable};
 use partita_simulator::schedule::Fault;
 use partita_simulator::{HostRun, HostSettings, Overrides, Phase, Scenario, simulate_host};
-use partita_stored_run::Summary;
 use partita_stored_run::evidence::Evidence;
 use partita_stored_run::node_record::NodeRecord;
+use partita_stored_run::{RunFile, Summary};
 
 use super::process::{End, Process};
 use super::{Hosted, WORKLOAD, evidence};
 use crate::judge::trace_file::Trace;
 use crate::judge::violations::{self, Violation};
-use crate::simulate::run_directory;
+use crate::simulate::{run_directory, scenario_file};
 use crate::triage::signature::Signature;
 use crate::triage::trigger::{Need, Trigger, defaults, without_milder};
 use crate::triage::{Case, known};
@@ -179,13 +180,42 @@ impl Judged {
 
     /// A case for each finding, so that a known one hides no other.
     pub(crate) fn cases(&self, hosted: &Hosted) -> Vec<Case> {
+        let injected = self.run.faults.iter().filter(|it| it.phase == Phase::Injected);
+        let faults = Vec::from_iter(injected.map(|it| (it.time_us, &it.fault)));
+        hosted.cases(&self.scenario, &faults, &self.violations)
+    }
+}
+
+impl Hosted {
+    /// The [cases](Judged::cases) of a stored run. The host does not run, since it may have changed.
+    ///
+    /// # Errors
+    /// When the run can't be read.
+    pub(crate) fn cases_of_run(&self, run: &Path) -> anyhow::Result<Vec<Case>> {
+        let scenario = scenario_file::read(&RunFile::Scenario.of(run))?;
+        let faults = Vec::from_iter(scenario.schedule.0.iter().map(|it| (it.at_us, &it.fault)));
+        let violations = violations::of(run, &partita_stored_run::verdict(run)?, WORKLOAD);
+        let (mut cases, text) = (
+            self.cases(&scenario, &faults, &violations),
+            scenario_file::text(&scenario)?,
+        );
+        for case in &mut cases {
+            (case.plan, case.saved_plan) = (RunFile::Scenario.name().into(), text.clone());
+            // Its seed is the only try that is known.
+            case.tries.add(1, 1);
+        }
+        Ok(cases)
+    }
+
+    /// `faults` has the time at which each began.
+    fn cases(&self, scenario: &Scenario, faults: &[(u64, &Fault)], violations: &[Violation]) -> Vec<Case> {
         let now = || format_rfc3339_seconds(SystemTime::now()).to_string();
         let case = |it: &Violation| {
-            let trigger = self.trigger(hosted, it);
+            let trigger = self.trigger(scenario, faults, it);
             let mut case = Case {
                 symptom: it.signature.line(),
                 is_telling: it.signature.is_telling(),
-                defaults: defaults(&hosted.host.variables, &trigger),
+                defaults: defaults(&self.host.variables, &trigger),
                 trigger,
                 signature: it.signature.clone(),
                 site: it.site.clone(),
@@ -200,10 +230,10 @@ impl Judged {
                 last_seen: now(),
                 ..Case::default()
             };
-            case.known = known::note(&hosted.suppressions, &case);
+            case.known = known::note(&self.suppressions, &case);
             case
         };
-        let findings = violations::findings(&self.violations).into_iter();
+        let findings = violations::findings(violations).into_iter();
         let with_followed = |(first, followed): (_, Vec<_>)| Case {
             followed: followed.into_iter().map(case).collect(),
             ..case(first)
@@ -211,15 +241,15 @@ impl Judged {
         findings.map(with_followed).collect()
     }
 
-    /// What the run had until this violation.
-    fn trigger(&self, hosted: &Hosted, violation: &Violation) -> Trigger {
+    /// What a run had until this violation.
+    fn trigger(&self, scenario: &Scenario, faults: &[(u64, &Fault)], violation: &Violation) -> Trigger {
         let until_us = violation.site.latest().map_or(u64::MAX, |it| it / 1_000);
-        let faults = self.run.faults.iter();
         let faults = faults
-            .filter(|it| it.phase == Phase::Injected && it.time_us <= until_us && it.fault != Fault::Rest);
-        let faults = faults.map(|it| Need::Fault(it.fault.family().into()));
-        let values = hosted
-            .unusual(&self.scenario)
+            .iter()
+            .filter(|it| it.0 <= until_us && *it.1 != Fault::Rest);
+        let faults = faults.map(|it| Need::Fault(it.1.family().into()));
+        let values = self
+            .unusual(scenario)
             .map(|(name, value)| Need::Variable(format!("{name}={value}")));
         without_milder(&faults.chain(values).collect())
     }

@@ -3,6 +3,7 @@
 //! ```text
 //! corpus.json       the state of the hunt, written after each run
 //! runs/             the runs that failed or could not be judged, and the latest that showed something new
+//! control/          the run with one client and no fault, if that has failed in the latest night
 //! plans/            the plans of earlier findings whose runs are gone
 //! small-plan.toml   after a violation: the smallest plan that still fails
 //! index.html        the result, with the groups of violations
@@ -25,6 +26,7 @@ use partita_checker::Verdict;
 use super::saved_state::Corpus;
 use crate::os::files;
 use crate::results::outputs;
+use crate::run::control;
 
 /// The file with the state of the hunt.
 const FILE: &str = files::HUNT;
@@ -120,7 +122,7 @@ impl HuntDir {
                 )
             })?,
             expendable: BTreeSet::new(),
-            is_carried_over: fs::read_dir(directory).with_context(about)?.count() == 1,
+            is_carried_over: !directory.join("runs").exists(),
         };
         outputs::check(directory)?;
         dir.forget_missing_runs();
@@ -161,12 +163,16 @@ impl HuntDir {
         self.path.join("runs")
     }
 
-    /// A path in the directory that holds nothing yet: this name, or else the name with a number.
-    pub(crate) fn unused(&self, name: &str) -> PathBuf {
-        let (mut path, mut number) = (self.path.join(name), 1);
-        while path.symlink_metadata().is_ok() {
+    /// The folder for the control of this night. It replaces that of an earlier night, and gets a number if the user has files there.
+    pub(crate) fn control(&self) -> PathBuf {
+        let is_taken = |path: &Path| {
+            (path.symlink_metadata())
+                .is_ok_and(|it| !it.is_dir() || partita_stored_run::foreign_entry(path).is_some())
+        };
+        let (mut path, mut number) = (self.path.join(control::FOLDER), 1);
+        while is_taken(&path) {
             number += 1;
-            path = self.path.join(format!("{name}-{number}"));
+            path = self.path.join(format!("{}-{number}", control::FOLDER));
         }
         path
     }
@@ -177,16 +183,32 @@ impl HuntDir {
             .extend(run.file_name().and_then(|it| Some(it.to_str()?.to_owned())));
     }
 
-    /// Writes the corpus, and removes the expendable runs that it does not name.
+    /// Writes the corpus, and removes the expendable runs that it does not name. On a full disk, the runs without a failure and the page
+    /// make room for it.
     ///
     /// # Errors
-    /// When something can't be written.
+    /// When it can't be written even so.
     pub(crate) fn save(&mut self) -> anyhow::Result<()> {
         let runs = self.runs();
         fs::create_dir_all(&runs).with_context(|| format!("can't create `{}`", runs.display()))?;
         let given = self.corpus.command.iter().chain(&self.corpus.drawn);
         (self.corpus.secret_variables).extend(given.filter_map(|it| partita_secrets::secret_variable(it)));
-        files::write(&self.path, FILE, &serde_json::to_string(&self.corpus)?)?;
+        if self.write().is_err() {
+            self.corpus.kept.iter_mut().for_each(|it| it.run = None);
+            self.remove_expendable();
+            outputs::remove_page(&self.path);
+            self.write()?;
+        }
+        self.remove_expendable();
+        Ok(())
+    }
+
+    fn write(&self) -> anyhow::Result<()> {
+        files::write(&self.path, FILE, &serde_json::to_string(&self.corpus)?)
+    }
+
+    fn remove_expendable(&mut self) {
+        let runs = self.runs();
         let (kept, latest) = (BTreeSet::from_iter(self.corpus.runs()), runs.join("latest"));
         for run in self.expendable.extract_if(.., |run| !kept.contains(run.as_str())) {
             // A leftover only wastes space, which is no reason to end a hunt.
@@ -195,7 +217,6 @@ impl HuntDir {
                 let _ = fs::remove_file(&latest);
             }
         }
-        Ok(())
     }
 }
 
@@ -216,6 +237,18 @@ fn lock(directory: &Path) -> anyhow::Result<File> {
 mod tests {
     use super::*;
     use crate::search::hunt::saved_state::tests::{corpus, result, schedule};
+
+    #[test]
+    fn a_control_replaces_that_of_the_last_night_but_no_file_of_the_user() {
+        let home = tempfile::tempdir().unwrap();
+        let dir = HuntDir::create(home.path(), corpus()).unwrap();
+        let first = dir.control();
+        fs::create_dir_all(first.join("run")).unwrap();
+        partita_stored_run::seal(&first.join("run")).unwrap();
+        assert_eq!(dir.control(), first);
+        fs::write(first.join("run/notes.txt"), "").unwrap();
+        assert_eq!(dir.control(), dir.path.join("control-2"));
+    }
 
     #[test]
     fn only_recorded_runs_without_a_failure_are_removed() {

@@ -83,7 +83,7 @@ pub(crate) struct Runs<'a> {
     pub(crate) on_run: &'a (dyn Fn(&Corpus, RunEnd<'_>) + Sync),
     /// Called whenever a run or a shrinking begins or ends.
     pub(crate) on_activity: &'a (dyn Fn(Activity) + Sync),
-    /// Called whenever the state was stored.
+    /// Called whenever the state was to be stored.
     pub(crate) on_save: &'a (dyn Fn(&Hunt) + Sync),
 }
 
@@ -410,9 +410,9 @@ impl Hunting<'_> {
 
     fn save(&mut self) -> anyhow::Result<()> {
         self.note_time();
-        self.hunt.dir.save()?;
+        let saved = self.hunt.dir.save();
         (self.how.on_save)(self.hunt);
-        Ok(())
+        saved
     }
 
     fn note_time(&mut self) {

@@ -7,13 +7,14 @@
 //! - [`one_run`]: makes one. [`hunting`]: plans and records them.
 //! - [`budget`]: how long it all may take. [`room`]: how many runs are under way at a time.
 //! - [`reproduce`]: repeats and shrinks the violation that has ended a hunt. [`steering`]: gets past those that have not.
-//!   [`replays`]: those of earlier nights.
+//!   [`replays`]: those of earlier nights. [`adoption`]: those that a kill or a full disk has kept from being recorded.
 //! - [`coverage`]: what the system did. This is only reported: steering by it found bugs no sooner. [`reached`]: its elections,
 //!   snapshots, changes of members and restarts. [`warnings`]: its leaks and outages.
 //! - [`saved_state`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
 //! - [`options`]: which options of `run` a hunt takes. [`shards`]: a hunt on other machines.
 //! - [`simulation`]: the share of a definition's host.
 
+mod adoption;
 pub(crate) mod budget;
 mod capacity;
 mod choices;
@@ -67,6 +68,8 @@ use crate::verdict::failure::Failure;
 
 /// The default faults: those that a correct server survives.
 pub(crate) const FAULTS: &str = "hard";
+/// The [tag](crate::run::directory::tag_of) of a hunt's own runs.
+const TAG: &str = "hunt";
 /// The default length of a run's load, in seconds.
 pub(crate) const RUN_SECONDS: u64 = 10;
 /// Clusters of our own servers for each core. Even a debug build keeps up with that.
@@ -135,6 +138,8 @@ pub(crate) struct Session {
     /// How many runs had ended before, and how many of those had failed.
     pub(crate) before: u64,
     pub(crate) failed_before: u64,
+    /// Whether a night that was cut off has left findings that no result has reported.
+    pub(crate) has_unreported: bool,
     pub(crate) work_before: Work,
     pub(crate) gaps_before: BTreeMap<String, GapCount>,
     pub(crate) warnings_before: warnings::Warnings,
@@ -146,6 +151,8 @@ pub(crate) struct Session {
     pub(crate) unjudged_ms: u64,
     pub(crate) tally: Tally,
     pub(crate) simulated: Option<simulation::Simulated>,
+    /// Whether the definition has a host that the options keep from being simulated.
+    pub(crate) leaves_host_out: bool,
     /// Whether no real run is meant to follow the simulation.
     pub(crate) is_only_simulated: bool,
     /// Whether any drawn run has done enough, with a known violation or without.
@@ -456,10 +463,11 @@ impl Hunt {
             (CheckKind::Values, values),
             (CheckKind::Faults, plan.faults_left_out(is_drawn)),
         ];
-        let gaps = gaps
-            .into_iter()
-            .filter_map(|(kind, what)| Some((kind.name().to_owned(), what?)));
-        gaps.collect()
+        let gaps = gaps.into_iter().map(|(kind, what)| (kind.name(), what));
+        let host = (self.session.leaves_host_out).then(|| simulation::LEFT_OUT.to_owned());
+        let gaps = gaps.chain([("host", host)]);
+        gaps.filter_map(|(subject, what)| Some((subject.to_owned(), what?)))
+            .collect()
     }
 
     /// The possible faults that never took effect.

@@ -74,6 +74,7 @@ pub(super) fn run(
 ) -> Result<Finished, Broken> {
     let corpus: Corpus = files::read_json(&runs.with_file_name(files::HUNT))?;
     let job = Job {
+        tag: Some(super::TAG.into()),
         keep_data: true,
         is_guided,
         hunt_ends,

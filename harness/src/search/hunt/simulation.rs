@@ -1,6 +1,7 @@
 //! The share of a hunt that goes to the host of its definition. What the simulator finds there counts like any other finding.
 
 use std::path::Path;
+use std::sync::Mutex;
 use std::time::Duration;
 
 use partita_checker::Verdict;
@@ -9,18 +10,25 @@ use rand::RngExt;
 use serde::Serialize;
 
 use super::budget::Budget;
-use super::{FAULTS, Hunt};
+use super::saved_state::StoredViolation;
+use super::{FAULTS, Hunt, TAG};
 use crate::plan::Plan;
+use crate::run::lock;
 use crate::search::driver::Driver;
 use crate::search::host::Hosted;
-use crate::search::host::search::HostSearch;
+use crate::search::host::search::{HostSearch, Totals};
 use crate::search::tally::Tally;
 use crate::text::units::counted;
+use crate::triage::Case;
 
 /// Beside real nodes, the host gets one part in so many of the budget.
 const ONE_IN: u32 = 4;
 /// The longest time for shrinking one finding. Most take a few seconds.
 const SHRINK_TIME: Duration = Duration::from_secs(20);
+
+/// The gap of a hunt that [leaves the host out](hosted).
+pub(super) const LEFT_OUT: &str = "the host in the simulator, since this hunt names its own faults, programs or cluster, or more than 5 nodes; \
+                                   `partita simulate` searches it";
 
 /// What the simulator has done in this night.
 #[derive(Clone, Debug, Serialize)]
@@ -76,8 +84,29 @@ pub(crate) fn hosted(plan: &Plan, varies_nodes: bool) -> anyhow::Result<Option<H
     }
 }
 
+/// What a hunt had before its simulation. The totals of that are added to it anew each time.
+struct Before {
+    cases: Vec<Case>,
+    found: Vec<StoredViolation>,
+    seconds: f64,
+}
+
 impl Hunt {
-    /// Searches the host for its share of the budget, beginning with the scenarios of earlier findings.
+    /// The host that this hunt searches. Its result names one that it leaves out.
+    ///
+    /// # Errors
+    /// As [`hosted`].
+    pub(crate) fn hosted(&mut self) -> anyhow::Result<Option<Hosted>> {
+        let hosted = hosted(&self.plan, self.dir.corpus.varied.contains("nodes"))?;
+        let named = self.plan.target_as_named();
+        self.session.leaves_host_out = hosted.is_none()
+            && partita_targets::is_definition(named)
+            && matches!(partita_targets::host(Path::new(named)), Ok(Some(_)));
+        Ok(hosted)
+    }
+
+    /// Searches the host for its share of the budget, beginning with the scenarios of earlier findings. Each new finding is stored at once,
+    /// and `on_save` is then called.
     ///
     /// # Errors
     /// When the host can't be started, hangs or writes nonsense. Its findings until then are stored.
@@ -86,6 +115,7 @@ impl Hunt {
         hosted: &mut Hosted,
         (jobs, budget): (Option<usize>, Budget),
         is_interrupted: &(dyn Fn() -> bool + Sync),
+        on_save: &(dyn Fn(&Hunt) + Sync),
         progress: &mut dyn FnMut(&Tally),
     ) -> anyhow::Result<()> {
         hosted.suppressions.clone_from(&self.suppressions);
@@ -100,6 +130,20 @@ impl Hunt {
         let first = u64::from(partita_generator::random(self.plan.seed, &night).random::<u32>()) << 16;
         let earlier = corpus.cases.iter().filter(|it| it.is_simulated);
         let earlier = earlier.filter_map(|it| serde_json::from_str::<Scenario>(&it.saved_plan).ok());
+        let scenarios = earlier.map(|it| hosted.adopt(it)).collect();
+        let before = Before {
+            cases: corpus.cases.clone(),
+            found: corpus.found.clone(),
+            seconds: corpus.seconds,
+        };
+        let hunt = Mutex::new(self);
+        let on_finding = |totals: &Totals| {
+            let mut hunt = lock(&hunt);
+            hunt.record(&before, totals, budget);
+            let saved = hunt.dir.save();
+            on_save(&hunt);
+            saved
+        };
         let search = HostSearch {
             hosted,
             driver: Driver {
@@ -108,17 +152,32 @@ impl Hunt {
                 keeps_going: budget.keeps_going,
                 is_interrupted,
             },
-            scenarios: earlier.map(|it| hosted.adopt(it)).collect(),
+            scenarios,
             seeds: first..u64::MAX,
             shrink_time: budget.shrink_time.unwrap_or(SHRINK_TIME),
             all_shrink_time: budget
                 .for_shrinking(Duration::ZERO)
                 .map_or(Duration::MAX, |it| it.min(share / 2).max(share / 8)),
             runs: &runs,
+            tag: Some(TAG),
+            on_finding: &on_finding,
         };
-        let mut totals = search.run(progress)?;
-        search.keep_examples(&mut totals);
+        let mut searched = search.run(progress)?;
+        search.shrink_examples(&mut searched);
 
+        let mut hunt = lock(&hunt);
+        let seen = hunt.record(&before, &searched.totals, budget);
+        for (at, case) in hunt.dir.corpus.cases.iter_mut().enumerate() {
+            if case.is_simulated && !seen.contains(&at) {
+                case.tries.add(0, searched.tested.tries_of(case));
+            }
+        }
+        let saved = hunt.dir.save();
+        (searched.totals.error).map_or(saved, |it| Err(anyhow::Error::msg(it)))
+    }
+
+    /// Takes in what the simulation has done so far. Returns the positions of the cases that it has seen.
+    fn record(&mut self, before: &Before, totals: &Totals, budget: Budget) -> Vec<usize> {
         let (verdict, reason) = totals.summary().judged();
         self.session.simulated = Some(Simulated {
             seeds: totals.tally.finished,
@@ -130,19 +189,23 @@ impl Hunt {
             warning: totals.repeat_warning(),
         });
         let corpus = &mut self.dir.corpus;
-        let seen = Vec::from_iter(totals.cases.into_iter().map(|mut case| {
-            case.run = Path::new("runs").join(case.run.file_name().unwrap_or_default());
-            (case.first, case.last) = (corpus.begun() + 1, corpus.begun() + 1);
+        corpus.seconds = before.seconds + budget.began.elapsed().as_secs_f64();
+        (corpus.cases, corpus.found) = (before.cases.clone(), before.found.clone());
+        let number = corpus.begun() + 1;
+        let add = |case: &Case| {
+            let name = case.run.file_name().unwrap_or_default();
+            corpus.found.extend(case.has_run().then(|| StoredViolation {
+                run: name.to_string_lossy().into(),
+                findings: case.anomalies.clone(),
+            }));
+            let case = Case {
+                run: Path::new("runs").join(name),
+                first: number,
+                last: number,
+                ..case.clone()
+            };
             case.add_to(&mut corpus.cases)
-        }));
-        // Every seed is a try of each earlier finding, so many nights without one show that it is fixed.
-        for (at, case) in corpus.cases.iter_mut().enumerate() {
-            if case.is_simulated && !seen.contains(&at) {
-                case.tries.add(0, totals.tally.finished);
-            }
-        }
-        corpus.seconds += budget.began.elapsed().as_secs_f64();
-        self.dir.save()?;
-        totals.error.map_or(Ok(()), |it| Err(anyhow::Error::msg(it)))
+        };
+        totals.cases.iter().map(add).collect()
     }
 }

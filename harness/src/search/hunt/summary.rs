@@ -1,6 +1,6 @@
 //! The verdict of a hunt, and its reason.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use partita_checker::Verdict;
@@ -242,6 +242,9 @@ impl<'a> HuntSummary<'a> {
         } else if let open @ 1.. = self.groups.cases.iter().filter(|it| it.is_still_open()).count() {
             reason += &format!("; still open: {}", counted(open as u64, "earlier finding"));
         }
+        if self.verdict() == Verdict::Valid {
+            reason += &self.left_out();
+        }
         match (&self.session.control, reason) {
             (Some(control), _) if control.is_never_right => format!("{NEVER_RIGHT}: {}", control.shown),
             (Some(control), reason) => format!(
@@ -251,6 +254,23 @@ impl<'a> HuntSummary<'a> {
             ),
             (None, reason) => reason,
         }
+    }
+
+    /// The kinds of faults that took effect in any night.
+    pub(crate) fn kinds_that_took(&self) -> usize {
+        let took = self.corpus.faults.iter().filter(|(_, tally)| tally.took > 0);
+        BTreeSet::from_iter(took.map(|(name, _)| name.split(':').next())).len()
+    }
+
+    /// Clauses for what a pass lacks as a whole. Many readers see only its reason.
+    fn left_out(&self) -> String {
+        let (took, never) = (self.kinds_that_took(), self.never_took.len());
+        let faults = (took < never && !self.session.is_only_simulated).then(|| {
+            let all = counted((took + never) as u64, "kind");
+            format!("; only {took} of {all} of faults took effect")
+        });
+        let host = (self.session.leaves_host_out).then(|| "; the host was not simulated".into());
+        faults.into_iter().chain(host).collect()
     }
 
     fn reason_of_runs(&self) -> String {
@@ -263,8 +283,7 @@ impl<'a> HuntSummary<'a> {
         if let Some(news) = news(self.failing())
             && self.found.as_ref().is_none_or(|it| it.0.is_sorted)
         {
-            let is_left = self.session.before > 0 && self.failing().any(|it| it.last <= self.session.before);
-            let left = if is_left {
+            let left = if self.session.has_unreported {
                 ", and before the hunt was last cut off"
             } else {
                 ""

@@ -135,6 +135,7 @@ fn only_the_crate_of_stored_runs_removes_them() {
         "remote/sent_files",
         "remote/ssh",
         "results/matrix/mod",
+        "results/outputs",
         "run/observe/assertions/files",
         "run/observe/resources",
         "run/watchers/protocol_invariants",

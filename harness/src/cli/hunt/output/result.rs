@@ -1,7 +1,5 @@
 //! The result of a hunt as text: one screen, or everything.
 
-use std::collections::BTreeSet;
-
 use partita_checker::Verdict;
 use partita_history::printable;
 use partita_reports::Report;
@@ -240,9 +238,7 @@ fn work(summary: &HuntSummary<'_>) -> String {
 
 /// The crash states and the faults.
 fn took_effect(summary: &HuntSummary<'_>) -> String {
-    let (corpus, text) = (summary.corpus, summary.corpus.states_text());
-    let took = corpus.faults.iter().filter(|(_, tally)| tally.took > 0);
-    let kinds = BTreeSet::from_iter(took.map(|(name, _)| name.split(':').next())).len();
+    let (kinds, text) = (summary.kinds_that_took(), summary.corpus.states_text());
     let untried = match never_took(summary, false).len() {
         0 => String::new(),
         count => format!("; {count} had no turn yet"),

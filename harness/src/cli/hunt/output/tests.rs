@@ -90,6 +90,21 @@ fn a_hunt_in_which_clients_had_hardly_any_answers_is_no_pass() {
 }
 
 #[test]
+fn the_reason_of_a_pass_says_if_most_faults_or_the_host_were_left_out() {
+    let corpus = three_runs();
+    let mut summary = ended(&corpus);
+    assert_eq!(summary.reason(), "nothing was violated in 3 runs (40 s)");
+    (summary.never_took, summary.session.leaves_host_out) = (vec!["pause", "delay"], true);
+    assert_eq!(
+        (summary.verdict(), &*summary.reason()),
+        (
+            Verdict::Valid,
+            "nothing was violated in 3 runs (40 s); only 1 of 3 kinds of faults took effect; the host was not simulated"
+        )
+    );
+}
+
+#[test]
 fn a_pass_says_how_many_runs_were_not_checked() {
     let mut corpus = three_runs();
     corpus.unchecked = 1;

@@ -104,7 +104,6 @@ impl Hunting<'_> {
         planned: Planned,
         (outcome, run, result): Finished,
     ) -> anyhow::Result<Ending> {
-        self.keep_failed(&outcome, run.clone());
         // Otherwise the search would go back to the point that has failed, before all others.
         self.count_visits(&outcome)?;
         let plan = one_run::as_carried_out(&planned.plan, &outcome.run_dir)?;
@@ -114,6 +113,8 @@ impl Hunting<'_> {
             "`{run}` is invalid, but names no violation: {}",
             outcome.reason
         );
+        // Only with its cases: a run that an error keeps from being recorded is adopted later.
+        self.keep_failed(&outcome, run.clone());
         let corpus = &mut self.hunt.dir.corpus;
         corpus.note_use(&planned.schedule, &result);
         corpus.note_work(&result);

@@ -1,0 +1,220 @@
+//! The run that shows each finding of a search. The first is stored as soon as it is judged, and a shrunk one replaces it in the end.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::Arc;
+use std::time::Instant;
+
+use partita_stored_run::RunFile;
+
+use super::{HostSearch, Searched, Totals};
+use crate::os::jobs::{self, Job};
+use crate::search::host::seed::{Judged, Runner};
+use crate::search::host::{shrink, store};
+use crate::simulate::run_directory::RunDirectory;
+use crate::simulate::scenario_file;
+use crate::triage::{Case, Shrank};
+
+/// By the position of their cases.
+pub(super) type Examples = BTreeMap<usize, Example>;
+
+pub(super) struct Example {
+    /// The seed in which the finding came soonest, and the finding as that has shown it.
+    judged: Arc<Judged>,
+    case: Case,
+    /// The stored run, unless the disk has refused it.
+    directory: Option<RunDirectory>,
+}
+
+/// What has come of storing a run. The error may have left it without a report, or without a directory.
+struct Stored {
+    case: Case,
+    directory: Option<RunDirectory>,
+    written: anyhow::Result<()>,
+}
+
+impl HostSearch<'_> {
+    /// Takes the `cases` of a seed that the totals have counted. Each that is new is on disk when this returns.
+    ///
+    /// # Errors
+    /// When a run can't be stored, or the caller can't record it. The totals have the finding all the same.
+    pub(super) fn take_examples(
+        &self,
+        searched: &mut Searched,
+        judged: Judged,
+        cases: Vec<Case>,
+    ) -> anyhow::Result<()> {
+        let (Searched { totals, examples, .. }, judged) = (searched, Arc::new(judged));
+        let mut results = Vec::new();
+        for case in cases.into_iter().filter(Case::fails) {
+            let Some(at) = case.among(&totals.cases) else {
+                continue;
+            };
+            let judged = Arc::clone(&judged);
+            match examples.entry(at) {
+                Entry::Occupied(old) if size(&case) < size(&old.get().case) => {
+                    let old = old.into_mut();
+                    (old.judged, old.case) = (judged, case);
+                }
+                Entry::Occupied(_) => {}
+                Entry::Vacant(none) => {
+                    let stored = self.store(&judged, case.clone());
+                    let own = &mut totals.cases[at];
+                    (own.run, own.plan, own.saved_plan) =
+                        (stored.case.run, stored.case.plan, stored.case.saved_plan);
+                    none.insert(Example {
+                        judged,
+                        case,
+                        directory: stored.directory,
+                    });
+                    results.push(stored.written);
+                }
+            }
+        }
+        if !results.is_empty() {
+            results.push((self.on_finding)(totals));
+        }
+        results.into_iter().collect()
+    }
+
+    /// Repeats and shrinks the example of each case that fails, and replaces its stored run. Returns the directories.
+    pub(crate) fn shrink_examples(&self, searched: &mut Searched) -> Vec<RunDirectory> {
+        let (Searched { totals, examples, .. }, began) = (searched, Instant::now());
+        let tasks = Vec::from_iter(
+            examples
+                .iter()
+                .map(|(&at, it)| (at, Arc::clone(&it.judged), it.case.clone())),
+        );
+        let shrink = |(at, judged, case), job: &Job<_>| {
+            let until = (self.all_shrink_time).min(began.elapsed().saturating_add(self.shrink_time));
+            let is_over = || began.elapsed() >= until || (self.driver.is_interrupted)();
+            let (case, judged) = self.shrunk(judged, case, &is_over);
+            job.send((at, self.store(&judged, case)));
+        };
+        let take = |stored: Option<(usize, Stored)>| {
+            if let Some((at, stored)) = stored
+                && let Some(example) = examples.get_mut(&at)
+                && let Err(error) = self.replace(totals, (at, example), stored)
+            {
+                totals.error.get_or_insert(format!("{error:#}"));
+            }
+            Ok::<(), std::convert::Infallible>(())
+        };
+        let Ok(()) = jobs::run(self.driver.jobs, tasks.into_iter(), shrink, take);
+        let examples = std::mem::take(examples).into_values();
+        examples.filter_map(|it| it.directory).collect()
+    }
+
+    /// The first run goes only when the new one is whole and on record, so that the finding always has one.
+    fn replace(
+        &self,
+        totals: &mut Totals,
+        (at, example): (usize, &mut Example),
+        new: Stored,
+    ) -> anyhow::Result<()> {
+        let seed = example.judged.scenario.seed;
+        totals.unrepeated = totals.unrepeated.or((!new.case.repeats()).then_some(seed));
+        if new.written.is_err() && example.directory.is_some() {
+            discard(new.directory);
+            return new.written;
+        }
+        adopt(&mut totals.cases[at], new.case);
+        let first = std::mem::replace(&mut example.directory, new.directory);
+        (self.on_finding)(totals)?;
+        discard(first);
+        new.written
+    }
+
+    /// The smallest run with this finding that there is time for, with its messages and logs if the host repeats it.
+    fn shrunk(&self, first: Arc<Judged>, case: Case, is_over: &dyn Fn() -> bool) -> (Case, Arc<Judged>) {
+        jobs::own_processors()(0);
+        let mut runner = Runner::new(self.hosted);
+        let with_case = |judged: Judged| {
+            let mut cases = judged.cases(self.hosted).into_iter();
+            Some((cases.find(|it| it.signature == case.signature)?, Arc::new(judged)))
+        };
+        // A host that has hung is not asked to do so again.
+        if first.error.is_some() {
+            return (case, first);
+        }
+        let again = runner.replay(&first.scenario, true).ok();
+        let Some(whole) = again.filter(|it| it.is_like(&first)).and_then(with_case) else {
+            let shrank = Shrank::NotRepeated;
+            return (Case { shrank, ..case }, first);
+        };
+        if is_over() {
+            return whole;
+        }
+        let small = shrink::shrink(&mut runner, &first.scenario, &case.signature, is_over);
+        let Some((case, judged)) = runner.replay(&small, true).ok().and_then(with_case) else {
+            return whole;
+        };
+        let mut steps = shrink::steps(&judged.scenario);
+        if is_over() {
+            steps = vec![format!(
+                "{}; the time for shrinking ran out, and `partita shrink RUN` goes on",
+                steps[0]
+            )];
+        }
+        let was_shrunk = true;
+        (
+            Case {
+                steps,
+                was_shrunk,
+                ..case
+            },
+            judged,
+        )
+    }
+
+    fn store(&self, judged: &Judged, mut case: Case) -> Stored {
+        let (name, mut directory) = (&self.hosted.host.name, None);
+        let name = self.tag.map_or(name.clone(), |tag| format!("{tag}-{name}"));
+        let mut write = || {
+            case.saved_plan = scenario_file::text(&judged.scenario)?;
+            let directory = directory.insert(RunDirectory::create(None, self.runs, &name)?);
+            store::write(self.hosted, judged, Some(&case), directory).map(drop)
+        };
+        let written = write().map_err(|error: anyhow::Error| error.context("a run could not be kept"));
+        // Without its verdict a run is of no use, and on a full disk it would take the room of the result.
+        discard(directory.take_if(|it| written.is_err() && partita_stored_run::verdict(&it.path).is_err()));
+        if let Some(directory) = &directory {
+            (case.run, case.plan) = (directory.path.clone(), RunFile::Scenario.name().into());
+        }
+        Stored {
+            case,
+            directory,
+            written,
+        }
+    }
+}
+
+/// Removes a run that this search has stored. A leftover only wastes space.
+fn discard(directory: Option<RunDirectory>) {
+    if let Some(RunDirectory { path, .. }) = &directory {
+        let _ = match partita_stored_run::is_run(path) {
+            true => partita_stored_run::remove(path),
+            false => partita_stored_run::remove_scratch(path),
+        };
+    }
+}
+
+/// Makes a stored run the example of a case, which keeps its counts.
+fn adopt(case: &mut Case, mut example: Case) {
+    example.add_names(&case.anomalies);
+    example.add_followed(&case.followed);
+    *case = Case {
+        count: case.count,
+        recent: case.recent,
+        tries: case.tries,
+        known: None,
+        first_seen: std::mem::take(&mut case.first_seen),
+        last_seen: std::mem::take(&mut case.last_seen),
+        ..example
+    };
+}
+
+/// Examples with less before their violation shrink sooner.
+fn size(case: &Case) -> (u64, usize) {
+    (case.site.time.unwrap_or(u64::MAX), case.trigger.len())
+}
