@@ -49,6 +49,9 @@ pub struct Header {
     pub one_leader_by_logs: bool,
     /// Whether terms and positions are those of a consensus, and all restarts are known.
     pub follows_statuses: bool,
+    /// Whether each status is recorded at the time at which it held, as in a simulation.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_exact_times: bool,
     pub has_monotonic_status: bool,
     pub has_durable_term: bool,
     pub may_forget_term: bool,

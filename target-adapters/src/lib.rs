@@ -6,7 +6,8 @@
 //! [`partita_target`] describes what a target has to provide; its types are re-exported here. An adapter states its facts with
 //! `constant_methods_macro`, writes its client on `client_skeleton`, and lists its system's errors in an `error_table`. Only an error
 //! that the table calls definite becomes `fail`; any other is `info`. The remaining modules are helpers: `http`, `tcp`, `tls`,
-//! `micro_ops`, `bank_over_registers`, `sql_session`, `executable`, `server_launcher_common` and `drop_root`.
+//! `micro_ops`, `bank_over_registers`, `sql_session`, `executable`, `server_launcher_common` and `drop_root`. [`ways`] says which settings
+//! each way of running obeys.
 
 #![forbid(unsafe_code)]
 
@@ -35,6 +36,7 @@ mod server_launcher_common;
 mod sql_session;
 mod tcp;
 mod tls;
+pub mod ways;
 mod zookeeper;
 
 use std::collections::BTreeMap;
@@ -50,8 +52,8 @@ pub use partita_target::{
     TwinStatus,
 };
 
-pub use definition::Host;
 pub use definition::shipped::{SHIPPED, Shipped};
+pub use definition::{Host, keys};
 pub use drop_root::{AS_USER, run_as_user};
 pub use maelstrom::NAME as MAELSTROM;
 pub use maelstrom::is_reserved_name;

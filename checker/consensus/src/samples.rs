@@ -39,8 +39,9 @@ pub struct Fall {
 const ANSWER_DELAY: u64 = 1_000_000_000;
 
 /// The first fall of the term and of the position within a process, and of the term across restarts. A position falls rightly then,
-/// since the log is applied again.
-pub fn falls(seen: &[(u64, Seen)]) -> impl Iterator<Item = Fall> {
+/// since the log is applied again. With `has_exact_times`, no answer of an old process comes after a start.
+pub fn falls(seen: &[(u64, Seen)], has_exact_times: bool) -> impl Iterator<Item = Fall> {
+    let delay = if has_exact_times { 0 } else { ANSWER_DELAY };
     [(true, false), (false, false), (true, true)]
         .into_iter()
         .filter_map(move |(is_term, is_across_restart)| {
@@ -56,7 +57,7 @@ pub fn falls(seen: &[(u64, Seen)]) -> impl Iterator<Item = Fall> {
                     } else {
                         0
                     };
-                    (highest, suspected, settled) = (0, None, time.saturating_add(ANSWER_DELAY));
+                    (highest, suspected, settled) = (0, None, time.saturating_add(delay));
                     continue;
                 };
                 let (from, to) = (
@@ -94,7 +95,7 @@ mod tests {
                 None => Seen::Wipe,
             });
             let seen = Vec::from_iter((0..).step_by(600_000_000).zip(seen));
-            Vec::from_iter(falls(&seen).map(|it| (it.number, it.is_across_restart)))
+            Vec::from_iter(falls(&seen, false).map(|it| (it.number, it.is_across_restart)))
         };
         assert_eq!(found("57223"), [("term", false), ("position", false)]);
         assert_eq!(found("57s722"), [("term", true)]);

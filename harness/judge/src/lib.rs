@@ -61,7 +61,6 @@ pub use self::checks::ran_as_planned::shortfalls;
 pub use self::checks::stored_results::FACT as STORED_RESULTS;
 pub use self::checks::unfinished::DID_NOT_END;
 use self::checks::{Case, Measured};
-use self::cluster::ClusterChecks;
 use self::gossip_stats::{Figures, StableLatency};
 use self::history::{Allowances, Checkers};
 use self::liveness::Liveness;
@@ -168,7 +167,7 @@ pub fn judge_in_memory(
     };
     let result = check.run(&|| !has_time()).map(|it| it.0);
     let of_history = analyses(vec![result], &[model])?;
-    let measured = Measured::of_cluster(ClusterChecks::with_trace(record, history, trace, &of_history));
+    let measured = Measured::of_record(evidence, history, (record, trace), &of_history);
     let (mut summary, _) = checks::decide(&Case {
         evidence,
         history,

@@ -231,7 +231,7 @@ fn start(arguments: &Arguments) -> Result<Start, Failure> {
             }
 
             let hosted = simulation::hosted(&plan, varied.contains("nodes")).map_err(Failure::Usage)?;
-            if hosted.is_none_or(|it| it.host.has_nodes) {
+            if !matches!(hosted, simulation::HostUse::Searched(it) if !it.host.has_nodes) {
                 for (node, container) in Programs::locate(&plan)?.containers {
                     say(&format!("{node} is {container}"));
                 }

@@ -8,6 +8,8 @@ use super::nemesis_syntax::named;
 use super::{Plan, unknown};
 
 const KILL: &str = "kill";
+/// Only the simulator of a host has it.
+pub(crate) const REST: &str = "rest";
 /// Stands for every fault that crashes a node. So does `kill`, which is the mildest of them.
 const CRASHES: &str = "crashes";
 
@@ -58,20 +60,26 @@ pub(super) fn in_shape(target: &dyn Target, nodes: usize, fault: &dyn Fault, sha
     exclusions(target, nodes).any(|it| it.rules_out(fault, shape))
 }
 
+/// The fault that an entry without its role names. `has` begins the error.
+pub(crate) fn fault_of(entry: &str, has: &str) -> anyhow::Result<&'static dyn Fault> {
+    let (name, shape) = named(entry);
+    let fault = fault::find(if name == CRASHES { KILL } else { name });
+    let fault =
+        fault.with_context(|| format!("{has}, which is none of `partita list faults`, nor `{CRASHES}`"))?;
+    let shapes = fault.shapes().iter().chain(fault.facts().shapes_on_request);
+    if let Some(shape) = shape.filter(|&shape| shapes.clone().all(|it| it.name != shape)) {
+        let kind = format!("shape of `{}`", fault.name());
+        bail!("{has}: {}", unknown(&kind, shape, shapes.map(|it| it.name)));
+    }
+    Ok(fault)
+}
+
 pub(super) fn check(target: &dyn Target) -> anyhow::Result<()> {
     let facts = target.facts();
-    for entry in facts.run_defaults.without_faults {
+    for entry in facts.run_defaults.without_faults.iter().filter(|it| *it != REST) {
         let has = format!("`without_faults` of `{}` has `{entry}`", target.name());
         let (without_role, role) = fault::split_role(entry);
-        let (name, shape) = named(without_role);
-        let fault = fault::find(if name == CRASHES { KILL } else { name });
-        let fault = fault
-            .with_context(|| format!("{has}, which is none of `partita list faults`, nor `{CRASHES}`"))?;
-        let shapes = fault.shapes().iter().chain(fault.facts().shapes_on_request);
-        if let Some(shape) = shape.filter(|&shape| shapes.clone().all(|it| it.name != shape)) {
-            let kind = format!("shape of `{}`", fault.name());
-            bail!("{has}: {}", unknown(&kind, shape, shapes.map(|it| it.name)));
-        }
+        let fault = fault_of(without_role, &has)?;
         let Some(role) = role else { continue };
         if facts.roles.is_empty() {
             bail!("{has}, but the nodes have no roles: leave out `@{role}`");

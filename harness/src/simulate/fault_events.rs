@@ -81,7 +81,8 @@ fn cut(fault: &Fault) -> Vec<DirectedLink> {
 
 fn effect(fault: &Fault) -> FaultEffect {
     let nodes_were = match fault {
-        Fault::Crash(_) | Fault::CrashAtSync(_) => "killed",
+        Fault::Kill(_) | Fault::KillAtSync(_) => "killed",
+        Fault::Crash(_) | Fault::CrashAtSync(_) => "hit by a power failure",
         Fault::TornWrite(_) => "killed during a write",
         Fault::Pause(_) => "paused",
         Fault::SlowDisk(_) => "slowed down by its disk",

@@ -36,7 +36,6 @@ pub(crate) fn text(scenario: &Scenario) -> anyhow::Result<String> {
 
 fn json(scenario: &Scenario) -> anyhow::Result<serde_json::Value> {
     let mut json = serde_json::to_value(scenario)?;
-    json["format"] = partita_stored_run::FORMAT.into();
     if let Some(checkout) = scenario.host.as_ref().and_then(|_| checkout::current()) {
         json["host"]["checkout"] = serde_json::to_value(checkout)?;
     }

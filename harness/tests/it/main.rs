@@ -42,6 +42,7 @@ mod formats;
 mod generated_pages;
 mod groups;
 mod history_formats;
+mod host_promises;
 mod hosts;
 mod hunting;
 mod images;

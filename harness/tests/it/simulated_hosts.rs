@@ -12,39 +12,45 @@ use crate::support::{json, lacks_python, mock, partita, printed, processes_with,
 
 const REQUEST: &str = "        if self.io.number != LEADER:\n            self.io.answer(request, \"fail\"";
 
-struct Sample(Folder);
+pub(crate) struct Sample(pub(crate) Folder);
 
 impl Sample {
-    fn new() -> Option<Sample> {
+    /// The Raft that `partita new` writes.
+    pub(crate) fn raft() -> Option<Sample> {
         if lacks_python() {
             return None;
         }
         let sample = Sample(Folder::new());
         sample.exits(0, "new toy --from host");
-        fs::copy(mock("fixed_leader_host.py"), sample.file("node.py")).unwrap();
-        let tables = "[status]\nget = \"/status\"\nleader = \"/leader\"\nfixed_leader = true\n\n[host]\nrecovery_limit = \"2s\"";
-        sample.edit("toy.toml", "[host]", tables);
+        sample.edit("toy.toml", "[host]", "[host]\nrecovery_limit = \"2s\"");
         Some(sample)
     }
 
-    fn file(&self, name: &str) -> PathBuf {
+    pub(crate) fn new() -> Option<Sample> {
+        let sample = Sample::raft()?;
+        fs::copy(mock("fixed_leader_host.py"), sample.file("node.py")).unwrap();
+        sample.edit("toy.toml", "[host]", "[status]\nfixed_leader = true\n\n[host]");
+        Some(sample)
+    }
+
+    pub(crate) fn file(&self, name: &str) -> PathBuf {
         self.0.path().join("toy").join(name)
     }
 
-    fn edit(&self, name: &str, old: &str, new: &str) {
+    pub(crate) fn edit(&self, name: &str, old: &str, new: &str) {
         let text = fs::read_to_string(self.file(name)).unwrap();
         assert_eq!(text.matches(old).count(), 1, "{old}");
         fs::write(self.file(name), text.replace(old, new)).unwrap();
     }
 
     /// Has each node run these lines at each request.
-    fn at_request(&self, lines: &[&str]) {
+    pub(crate) fn at_request(&self, lines: &[&str]) {
         let lines = String::from_iter(lines.iter().map(|it| format!("        {it}\n")));
         self.edit("node.py", REQUEST, &(lines + REQUEST));
     }
 
     #[track_caller]
-    fn exits(&self, code: i32, line: &str) -> Output {
+    pub(crate) fn exits(&self, code: i32, line: &str) -> Output {
         let mut command = partita(&Vec::from_iter(line.split(' ')));
         let output = command.current_dir(self.0.path()).output().unwrap();
         assert_eq!(output.status.code(), Some(code), "{line}: {}", printed(&output));
@@ -52,7 +58,7 @@ impl Sample {
     }
 
     #[track_caller]
-    fn simulate(&self, code: i32, options: &str) -> Value {
+    pub(crate) fn simulate(&self, code: i32, options: &str) -> Value {
         json(&self.exits(code, &format!("simulate toy/toy.toml --json {options}")))
     }
 
@@ -62,7 +68,7 @@ impl Sample {
 }
 
 /// The signatures of the findings, sorted.
-fn symptoms(result: &Value) -> Vec<&str> {
+pub(crate) fn symptoms(result: &Value) -> Vec<&str> {
     let findings = result["groups"].as_array().unwrap().iter();
     let mut all = Vec::from_iter(findings.map(|it| it["cases"][0]["symptom"].as_str().unwrap()));
     all.sort_unstable();
@@ -70,7 +76,7 @@ fn symptoms(result: &Value) -> Vec<&str> {
 }
 
 #[track_caller]
-fn assert_says(output: &Output, phrase: &str) {
+pub(crate) fn assert_says(output: &Output, phrase: &str) {
     assert!(
         printed(output).contains(phrase),
         "no {phrase} in {}",
@@ -83,7 +89,9 @@ fn a_correct_host_passes_alike_on_any_number_of_jobs_and_names_what_was_not_test
     let Some(sample) = Sample::new() else { return };
     let [one, two] = [1, 2].map(|jobs| sample.simulate(0, &format!("--seeds 8 --jobs {jobs}")));
     assert_documented("partita simulate DEFINITION --json", &one);
-    assert!(one["counts"]["ok_operations"].as_u64() > Some(100) && one["faults"]["kill"].as_u64() > Some(0));
+    assert!(
+        one["counts"]["ok_operations"].as_u64() > Some(100) && one["faults"]["power-cut"].as_u64() > Some(0)
+    );
     assert_eq!((&one["counts"], &one["faults"]), (&two["counts"], &two["faults"]));
     assert_eq!(one["unrepeated_seed"], Value::Null);
     assert!(one["not_tested"].to_string().contains("the host writes no trace"));
@@ -96,7 +104,7 @@ fn a_correct_host_passes_alike_on_any_number_of_jobs_and_names_what_was_not_test
         "[run]\nwithout_faults = [\"kill\"]\n[variables]",
     );
     assert_eq!(
-        sample.simulate(0, "--seeds 8 --variable sync=0")["faults"]["kill"],
+        sample.simulate(0, "--seeds 8 --variable sync=0")["faults"]["power-cut"],
         Value::Null
     );
     sample.edit("toy.toml", "[variables]", "[node]\ntrace = true\n[variables]");
@@ -118,7 +126,10 @@ fn a_lost_write_is_shrunk_stored_repeated_and_suppressed() {
         .iter()
         .find(|it| it["cases"][0]["signature"]["family"] == "lost")
         .unwrap();
-    assert_eq!(lost["cases"][0]["needs"], serde_json::json!(["sync=0", "kill"]));
+    assert_eq!(
+        lost["cases"][0]["needs"],
+        serde_json::json!(["sync=0", "power-cut"])
+    );
     let run = sample.run_of(lost);
     let scenario: Value = serde_json::from_slice(&fs::read(run.join("scenario.json")).unwrap()).unwrap();
     let count = |name: &str| scenario[name].as_array().unwrap().len();
@@ -307,9 +318,23 @@ fn a_definition_or_a_program_that_is_no_host_is_refused() {
             "simulate raft --variable sync=0",
             "for a definition with a [host]",
         ),
-        ("hunt toy/toy.toml --nemesis kill", "has only a host"),
+        ("hunt toy/toy.toml --nemesis kill", "can't obey --nemesis"),
+        ("hunt toy/toy.toml --rate 5", "only processes obey --rate"),
     ] {
         assert_says(&sample.exits(254, line), why);
+    }
+    let with = |keys: &str| format!("host.command = 'python3 node.py'\n{keys}");
+    for (keys, why) in [
+        ("run.without_faults = ['kil']", "has `kil`, which is none of"),
+        ("run.without_faults = ['kill:most']", "unknown shape"),
+        ("run.consistency = 'eventual'", "the consistency `eventual`"),
+        ("run.consistency = 'sequentail'", "`consistency` in [run]"),
+        ("run.time-limit = '5s'", "only processes obey [run] time_limit"),
+        ("run.model = 'list'", "can't obey [run] model"),
+        ("cluster.least_nodes = 4", "needs at least 4 nodes"),
+    ] {
+        fs::write(sample.file("toy.toml"), with(keys)).unwrap();
+        assert_says(&sample.exits(254, "simulate toy/toy.toml --nodes 3"), why);
     }
     for (definition, why) in [
         ("name = 'toy'", "has no [host]"),
@@ -355,6 +380,48 @@ fn a_hunt_follows_a_finding_of_the_host_from_night_to_night() {
         fixed["groups"][0]["cases"][0]["tries"]["recent_runs"],
         fixed["simulated"]["seeds"]
     );
+}
+
+#[test]
+fn a_batch_may_be_longer_than_the_pipes_in_both_directions() {
+    let Some(sample) = Sample::new() else { return };
+    // All of them arrive in one batch, and each is answered with a long line.
+    sample.at_request(&["if request == 1: [self.io.send(2, 'Ping', {'entries': [], 'after': 0, 'length': 0}) for _ in range(9000)]"]);
+    sample.edit("node.py", "        if self.io.number == LEADER:\n            self.copied", "        if 'length' in message and 'after' in message:\n            return print('log 2', 'x' * 100)\n        if self.io.number == LEADER:\n            self.copied");
+    sample.edit(
+        "toy.toml",
+        "[status]",
+        "[run]\nwithout_faults = ['loss', 'duplicate', 'reorder']\n[status]",
+    );
+    sample.simulate(0, "--seeds 1 --nodes 3");
+}
+
+#[test]
+fn a_crash_is_seen_although_children_hold_the_output_and_none_of_them_is_left() {
+    let Some(sample) = Sample::new() else { return };
+    let mark = sample.file("child").display().to_string();
+    sample.at_request(&[
+        "import subprocess, sys",
+        &format!("for it in (False, True): subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(600)', '{mark}'], start_new_session=it)"),
+        "raise RuntimeError('broken')",
+    ]);
+    let found = sample.simulate(1, "--seeds 1 --shrink-time 0s");
+    assert!(symptoms(&found)[0].contains("RuntimeError: broken"), "{found}");
+    until("the children are gone", || processes_with(&mark).is_empty());
+}
+
+#[test]
+fn a_host_is_blamed_for_a_signal_only_if_that_comes_again() {
+    let Some(sample) = Sample::new() else { return };
+    sample.at_request(&[
+        "import os",
+        "if not os.path.exists('once'): open('once', 'w'); os.kill(os.getpid(), 15)",
+    ]);
+    sample.simulate(0, "--seeds 2 --jobs 1");
+    assert!(sample.file("once").exists());
+    sample.edit("node.py", "not os.path.exists('once')", "True");
+    let found = sample.simulate(1, "--seeds 1 --shrink-time 0s");
+    assert!(symptoms(&found)[0].contains("SIGTERM"), "{found}");
 }
 
 #[test]

@@ -59,11 +59,11 @@ fn a_stored_scenario_of_a_host_has_the_same_finding_and_its_suppression_still_ma
     }
     let crash = "processes, RuntimeError: the lease has outlived its time, tick, carry_out";
     for (name, symptom, needs) in [
-        // Its `kill` drops a write that is not durable yet.
+        // Its `kill` drops a write that is not durable yet, and so is a power cut.
         (
             "host-lost-write",
             "history, lost, list",
-            ["flaw=unsynced", "kill"],
+            ["flaw=unsynced", "power-cut"],
         ),
         // Its `pause` stops the node's clock.
         ("host-pause", crash, ["flaw=lease", "pause"]),

@@ -407,7 +407,7 @@ fn what_virtual_time_lacks_is_refused() {
     home.says(
         "simulate raft --binary ./node",
         USAGE,
-        &["--binary is for `partita simulate maelstrom`"],
+        &["but for `partita simulate maelstrom`"],
     );
     home.says(
         "simulate maelstrom --binary ./node -- --seed 1",

@@ -43,6 +43,10 @@ pub(crate) struct Conditions {
     pub(crate) keeps_time: bool,
     /// Whether each random draw depends only on its place and its time.
     pub(crate) draws_locally: bool,
+    /// Whether a paused node gets its missed ticks when it resumes, even if others may be lost.
+    pub(crate) makes_up_pauses: bool,
+    /// Whether a write is slow only under a fault.
+    pub(crate) has_steady_disks: bool,
 }
 
 /// How unreliable the network is.
@@ -97,6 +101,8 @@ impl Conditions {
         settling: 500 * MILLISECOND,
         keeps_time: false,
         draws_locally: false,
+        makes_up_pauses: false,
+        has_steady_disks: false,
     };
 
     /// Stored scenarios replay only as long as these numbers, and the clients' random draws, stay the same.

@@ -11,20 +11,20 @@
 //! | module | what it has |
 //! |---|---|
 //! | `event_queue` | simulated time |
-//! | `baseline_conditions`, `options` | [`Options`] of a run; [`Options::guided`] and [`Stress`] for runs that find bugs sooner |
+//! | `baseline_conditions`, `options`, `host_scenario` | [`Options`] of a run; [`Options::guided`] and [`Stress`] for runs that find bugs sooner |
 //! | [`schedule`] | faults as data |
 //! | `run_result`, `trace`, `fingerprint` | the [`Report`] of a run, its [`TraceEvent`]s, and its hash |
 //! | `event` | the events of the loop |
 //! | [`invariants`] | what must hold after every step |
 //! | `load` | the [`Load`] of clients; [`Lists`] and [`Registers`] are built in |
-//! | `random_faults` | draws faults, at random times or after steps |
+//! | `random_faults`, `long_fault` | draws faults, at random times or after steps; or one long one |
 //! | `cluster`, `host` | the clocks, the network and the timing of writes; and what holds the nodes, in this process or behind a [`Pipe`] |
 //! | `simulation` | the loop, with clients, the operator, fault injection, and a [`FaultRecord`] for each phase of a fault |
 //! | `scenario`, `minimize`, `seed_search` | a stored [`Scenario`], how to [`minimize()`] it, and [`find_failure`] |
 //! | `registry` | the built-in protocols: [`Simulator`], [`simulate_for_report`] |
 //! | `replay_real_steps` | [`Repeat`] checks the same invariants on the steps of real processes |
 //!
-//! **Invariant.** A crash drops the core, and keeps the synced writes and some prefix of the others. An event of an
+//! **Invariant.** A power cut drops the core, and keeps the synced writes and some prefix of the others. A kill keeps all. An event of an
 //! earlier incarnation of a node, such as a tick or a completed write, never reaches a later one.
 
 mod baseline_conditions;
@@ -33,8 +33,10 @@ mod event;
 mod event_queue;
 mod fingerprint;
 mod host;
+mod host_scenario;
 pub mod invariants;
 mod load;
+mod long_fault;
 mod minimize;
 mod options;
 mod random_faults;
@@ -48,17 +50,22 @@ mod simulation;
 mod trace;
 
 pub use baseline_conditions::Stress;
+pub use host::forgetting::remembers_through_crash;
+pub use host::node_log::{NodeEntry, Seen};
 pub use host::piped::{Call, CallOutcome, Pipe};
+pub use host_scenario::HostScenario;
 pub use invariants::{Invariant, Observed};
 pub use load::{ClientEvent, ClientEventKind, ClientRequest, ClientResponse, Lists, Load, Registers};
+pub use long_fault::long_fault;
 pub use minimize::{Run, minimize};
 pub use options::Options;
 pub use registry::{Simulator, simulate_for_report};
 pub use replay_real_steps::{Repeat, repeat};
 pub use run_result::{Counts, Report, Violation};
-pub use scenario::{HostScenario, Scenario};
+pub use scenario::Scenario;
 pub use seed_search::{Failure, find_failure, find_failure_guided};
 pub use simulation::{
-    FaultRecord, HostRun, HostSettings, Overrides, Phase, Recorded, simulate, simulate_host, simulate_with,
+    FaultRecord, HostRun, HostSettings, Overrides, Phase, Recorded, is_ruled_out, simulate, simulate_host,
+    simulate_with,
 };
 pub use trace::{EventKind, TraceEvent};

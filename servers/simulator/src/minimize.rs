@@ -93,7 +93,7 @@ pub fn minimize<E>(
 /// The groups of nodes that a fault names.
 fn groups(fault: &mut Fault) -> impl Iterator<Item = &mut Vec<NodeId>> {
     match fault {
-        Fault::Crash(nodes) => vec![nodes],
+        Fault::Kill(nodes) | Fault::Crash(nodes) => vec![nodes],
         Fault::Partition { one, other, .. } | Fault::Hold { one, other, .. } => vec![one, other],
         _ => Vec::new(),
     }
@@ -142,9 +142,19 @@ impl<E> Search<'_, E> {
             }
             self.fewer(|options| &mut options.nodes, 1)?;
             if (self.best.options.faulty_ms, self.size()) == before || self.runs_left == 0 {
+                self.keep_writes()?;
                 return self.spare_nodes();
             }
         }
+    }
+
+    /// Makes a kill of each power cut, if the violation needs no more.
+    fn keep_writes(&mut self) -> Result<(), E> {
+        for number in 0..self.best.schedule.0.len() {
+            let kill = self.best.schedule.0[number].fault.clone().keeping_writes();
+            self.try_change(|it| it.schedule.0[number].fault = kill)?;
+        }
+        Ok(())
     }
 
     /// Takes each node out of each fault that hits several, if the violation does not need it there.

@@ -39,6 +39,8 @@ impl Violation {
     pub const LONE_APPEND: &str = "lone append";
     /// The property that each member of a host reaches the leader's position while clients rest.
     pub const CATCHING_UP: &str = "catching up";
+    /// The property that each member of a host comes back from a crash.
+    pub const COMING_BACK: &str = "coming back";
     /// The property that nodes don't answer each other without end.
     pub const BOUNDED_TRAFFIC: &str = "bounded traffic";
     /// In place of a property: the [`Pipe`](crate::Pipe) to a host has failed.

@@ -14,11 +14,16 @@ use crate::event_queue::Time;
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Fault {
-    /// Kills nodes, which may lose unsynced writes. They restart from their disks when the fault ends.
-    #[serde(rename = "kill", alias = "crash")]
+    /// Kills the processes of nodes, whose disks keep all that was written. They restart when the fault ends.
+    Kill(Vec<NodeId>),
+    /// Kills the process of a node during its next sync. It restarts when the fault ends.
+    #[serde(rename = "kill-in-sync")]
+    KillAtSync(NodeId),
+    /// Cuts the power of nodes, which may lose unsynced writes. They restart from their disks when the fault ends.
+    #[serde(rename = "power-cut", alias = "crash")]
     Crash(Vec<NodeId>),
-    /// Kills a node during its next sync. It restarts when the fault ends.
-    #[serde(rename = "kill-in-sync", alias = "crash-at-sync")]
+    /// Cuts the power of a node during its next sync. It restarts when the fault ends.
+    #[serde(rename = "power-cut-in-sync", alias = "crash-at-sync")]
     CrashAtSync(NodeId),
     /// Like [`Fault::CrashAtSync`], and the last write to reach the disk is torn.
     #[serde(rename = "torn-writes", alias = "torn-write")]
@@ -122,8 +127,10 @@ impl Fault {
     /// Its name in traces, reports and scenario files.
     pub fn name(&self) -> &'static str {
         match self {
-            Fault::Crash(_) => "kill",
-            Fault::CrashAtSync(_) => "kill-in-sync",
+            Fault::Kill(_) => "kill",
+            Fault::KillAtSync(_) => "kill-in-sync",
+            Fault::Crash(_) => "power-cut",
+            Fault::CrashAtSync(_) => "power-cut-in-sync",
             Fault::TornWrite(_) => "torn-writes",
             Fault::Pause(_) => "pause",
             Fault::Partition { .. } => "partition",
@@ -151,26 +158,44 @@ impl Fault {
     /// The name of the fault of real runs that includes it. Suppressions and `without_faults` go by that.
     pub fn family(&self) -> &'static str {
         match self {
-            Fault::CrashAtSync(_) => "kill",
+            Fault::KillAtSync(_) => "kill",
+            Fault::CrashAtSync(_) => "power-cut",
             Fault::Echo(_) => "duplicate",
             Fault::AddMember(_) | Fault::RemoveMember(_) | Fault::AddLearner(_) => "membership",
             _ => self.name(),
         }
     }
 
+    /// The same fault, with a kill in place of a power cut.
+    #[must_use]
+    pub fn keeping_writes(self) -> Fault {
+        match self {
+            Fault::Crash(nodes) => Fault::Kill(nodes),
+            Fault::CrashAtSync(node) => Fault::KillAtSync(node),
+            other => other,
+        }
+    }
+
+    /// Whether it asks for a change of the members.
+    pub fn changes_members(&self) -> bool {
+        self.family() == "membership" || matches!(self, Fault::Demote(_))
+    }
+
     /// The nodes that it hits; for a partition, the first group.
     pub fn nodes(&self) -> &[NodeId] {
         match self {
-            Fault::Crash(nodes) | Fault::Partition { one: nodes, .. } | Fault::Hold { one: nodes, .. } => {
-                nodes
-            }
+            Fault::Kill(nodes)
+            | Fault::Crash(nodes)
+            | Fault::Partition { one: nodes, .. }
+            | Fault::Hold { one: nodes, .. } => nodes,
             Fault::Storm
             | Fault::Transfer(None)
             | Fault::Loss(_)
             | Fault::Duplicate(_)
             | Fault::Reorder(_)
             | Fault::Rest => &[],
-            Fault::CrashAtSync(node)
+            Fault::KillAtSync(node)
+            | Fault::CrashAtSync(node)
             | Fault::TornWrite(node)
             | Fault::Pause(node)
             | Fault::Clock { node, .. }
@@ -229,7 +254,7 @@ pub(crate) enum Edge {
 }
 
 impl Timetable {
-    fn push(&mut self, entry: Entry) {
+    pub(crate) fn push(&mut self, entry: Entry) {
         let number = self.schedule.0.len();
         self.due.insert((entry.at_us, number, Edge::Begins));
         self.due

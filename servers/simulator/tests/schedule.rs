@@ -129,8 +129,8 @@ fn clocks_jump_under_leases_only_if_that_is_asked_for() {
 #[test]
 fn old_names_of_faults_are_read_and_new_ones_are_written() {
     for (old, new, value) in [
-        ("crash", "kill", r#"["n1"]"#),
-        ("crash-at-sync", "kill-in-sync", r#""n1""#),
+        ("crash", "power-cut", r#"["n1"]"#),
+        ("crash-at-sync", "power-cut-in-sync", r#""n1""#),
         ("torn-write", "torn-writes", r#""n1""#),
         ("clock", "clock-skew", r#"{"node":"n1","percent":90}"#),
         ("slow-disk", "slow-fsync", r#""n1""#),

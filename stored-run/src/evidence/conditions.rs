@@ -14,6 +14,9 @@ pub struct Conditions {
     pub nodes: Vec<String>,
     /// For each worker, the node at which its processes begin.
     pub homes: Vec<usize>,
+    /// Whether each call goes to one node alone, as in a simulation.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_direct_calls: bool,
     pub operation_timeout: u64,
     /// The end of the load.
     pub until: u64,

@@ -161,6 +161,9 @@ pub struct Recovery {
     pub since: Option<u64>,
     /// Why the cluster did not recover.
     pub failures: Vec<RecoveryFailure>,
+    /// The nodes that were to serve, if the others still had their faults when it failed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub bare_majority: Vec<String>,
     /// What had not recovered when the waiting ended, but might have later.
     pub unproven: Vec<RecoveryFailure>,
     /// The nodes whose clients were served.

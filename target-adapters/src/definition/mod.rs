@@ -1,6 +1,7 @@
 //! Targets that are described by a TOML definition file (`docs/reference/definitions.md`).
 //!
 //! - [`toml_schema`], [`toml_values`], [`compose_schema`]: the file's syntax. [`load`], [`parse`]: validates it, and builds a [`validated`].
+//! - [`keys_by_way`]: which keys processes, virtual time and a host obey.
 //! - [`template`]: strings with placeholders. [`placeholders`], [`for_node`]: the values for a node. [`saved_values`]: those from answers.
 //! - [`shipped`]: the definitions in the binary. [`installation`]: finds the software that a definition needs.
 //! - [`shipped_role`]: a role whose nodes are those of another target.
@@ -28,6 +29,7 @@ mod groups;
 mod http_content;
 mod http_transport;
 mod installation;
+mod keys_by_way;
 mod load;
 mod member_list;
 mod multiplexed_program_client;
@@ -68,6 +70,7 @@ use partita_target::ByGroup;
 
 use self::administrator::DefinedAdministrator;
 use self::call_client::CallClient;
+pub use self::keys_by_way::keys;
 pub(crate) use self::load::{host, states_nodes, target, with_variables};
 use self::multiplexed_program_client::{SharedClient, SharedProgram};
 pub use self::parse::host::Host;

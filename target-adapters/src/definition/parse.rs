@@ -104,7 +104,10 @@ fn tables<'a>(
     let mut root = toml::de::DeTable::parse(text).map_err(syntax)?;
     let variants = source.apply_variant(root.get_mut(), variant)?;
     let variables = source.choose_values(root.get_mut(), chosen)?;
-    let tables = toml_schema::Definition::of(root).map_err(syntax)?;
+    let tables = toml_schema::Definition {
+        written: super::keys_by_way::written(root.get_ref()),
+        ..toml_schema::Definition::of(root).map_err(syntax)?
+    };
     Ok((source, tables, variants, variables))
 }
 
@@ -210,7 +213,9 @@ impl Source<'_> {
         let least_nodes = self
             .positive(tables.cluster.least_nodes.as_ref())?
             .map(usize::from);
-        let status = (tables.status.as_ref().map(|it| self.status(it, &later))).transpose()?;
+        // A host gives its statuses unasked, so its table has only promises.
+        let status = tables.status.as_ref().filter(|_| !tables.is_only_hosted());
+        let status = status.map(|it| self.status(it, &later)).transpose()?;
         Ok(Definition {
             copy: self.copy(tables, &name, &placeholders.folder, variants.chosen.clone()),
             name: match &variants.chosen {

@@ -2,7 +2,7 @@
 
 mod steps;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU16;
 use std::path::PathBuf;
 
@@ -85,6 +85,9 @@ pub(super) struct Definition {
     /// The table of calls of each built-in type of object that has one.
     #[serde(skip)]
     pub(super) objects: Vec<(&'static ObjectType, Calls)>,
+    /// The names of the [keys](crate::keys) that the file has.
+    #[serde(skip)]
+    pub(super) written: BTreeSet<String>,
 }
 
 impl Definition {

@@ -161,10 +161,16 @@ pub(super) struct Measured {
 }
 
 impl Measured {
-    /// Of a run that has nothing but the checks of its cluster.
-    pub(super) fn of_cluster(cluster: ClusterChecks) -> Measured {
+    /// All that needs no file.
+    pub(super) fn of_record(
+        evidence: &Evidence,
+        history: &History,
+        (record, trace): (&NodeRecord, Option<Trace>),
+        of_history: &[Analysis],
+    ) -> Measured {
         Measured {
-            cluster,
+            cluster: ClusterChecks::with_trace(record, history, trace, of_history),
+            liveness: (evidence.liveness.clone()).map(|it| Liveness::measure(it, history, record)),
             ..Measured::default()
         }
     }
@@ -184,10 +190,9 @@ impl Measured {
             samples.iter_mut().for_each(|it| it.memory_bytes = 0);
         }
         Ok(Measured {
-            cluster: ClusterChecks::with_trace(&record, history, Trace::of_run(run)?, of_history),
-            liveness: (evidence.liveness.clone()).map(|it| Liveness::measure(it, history, &record)),
             figures: Figures::of(evidence, history, stable_latency),
             leak: resources::leaks(&samples, &history.faults),
+            ..Measured::of_record(evidence, history, (&record, Trace::of_run(run)?), of_history)
         })
     }
 }

@@ -59,6 +59,12 @@ pub(super) fn check(run: &Case<'_>) -> Option<CheckOutcome> {
         Invalid(describe(&recovery.failures))
     } else if !recovery.failures.is_empty() {
         let why = describe(&recovery.failures);
+        if !recovery.bare_majority.is_empty() {
+            let nodes = recovery.bare_majority.join(", ");
+            return Some(Invalid(format!(
+                "the healthy majority of {nodes} did not recover without the other nodes: {why}"
+            )));
+        }
         let mut faults = run.history.faults.iter();
         let what = match faults
             .any(|event| event.value.phase == FaultPhase::Healed && event.time >= load.data_since)

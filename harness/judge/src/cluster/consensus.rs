@@ -174,7 +174,7 @@ pub(super) fn falls(record: &NodeRecord) -> impl Iterator<Item = (&String, Fall)
                 )),
                 _ => None,
             }));
-            Vec::from_iter(samples::falls(&seen).map(|it| (node, it)))
+            Vec::from_iter(samples::falls(&seen, record.header.has_exact_times).map(|it| (node, it)))
         })
 }
 

@@ -310,15 +310,18 @@ fn of_history<'a>(
             processes.remove(&it.process);
         }
         let worker = it.process.checked_rem(conditions.homes.len() as u64);
+        let home = worker
+            .filter(|_| is_at_home)
+            .map(|worker| conditions.homes[worker as usize]);
+        let last_node = (conditions.nodes.iter()).position(|name| Some(name.as_str()) == it.node);
         let request = Request {
             during,
-            first_node: worker
-                .filter(|_| is_at_home)
-                .map(|worker| conditions.homes[worker as usize]),
-            last_node: conditions
-                .nodes
-                .iter()
-                .position(|name| Some(name.as_str()) == it.node),
+            first_node: if conditions.has_direct_calls {
+                last_node
+            } else {
+                home
+            },
+            last_node,
             is_answered: is_answered || is_refused_comparison(&it),
             is_given_up: it.outcome == Outcome::Info
                 && length >= SHORTEST.min(conditions.operation_timeout / 2),

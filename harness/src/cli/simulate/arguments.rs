@@ -5,7 +5,7 @@ use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use anyhow::{anyhow, ensure};
+use anyhow::{anyhow, bail, ensure};
 use clap::Parser;
 use partita_simulator::{Options, Scenario};
 
@@ -118,6 +118,24 @@ pub(in crate::cli) struct Arguments {
     pub(super) quiet: bool,
 }
 
+/// What `simulate` runs.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Subject {
+    Protocol,
+    Host,
+    Maelstrom,
+}
+
+impl Subject {
+    fn words(self) -> &'static str {
+        match self {
+            Subject::Protocol => "a built-in protocol",
+            Subject::Host => "a definition with a [host]",
+            Subject::Maelstrom => "`partita simulate maelstrom`, on Linux",
+        }
+    }
+}
+
 /// What `replay` and `shrink` ask of the run of a stored scenario.
 pub(in crate::cli) struct Repeat {
     pub(in crate::cli) runs_dir: PathBuf,
@@ -154,11 +172,7 @@ impl Arguments {
 
     /// The simulation, and the options that all its seeds have in common.
     pub(super) fn simulation(&self) -> anyhow::Result<(Simulation, Options)> {
-        ensure!(
-            self.binary.is_none(),
-            "--binary is for `partita simulate maelstrom`, on Linux"
-        );
-        self.refuse_options_of_hosts()?;
+        self.refuse_others(Subject::Protocol)?;
         let simulation = Simulation::new(&self.protocol, self.workload.as_deref())?;
         let default = simulation.options(self.defect.as_deref())?;
         let milliseconds = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX / 2_000);
@@ -180,12 +194,71 @@ impl Arguments {
         Ok((simulation, options))
     }
 
-    pub(super) fn refuse_options_of_hosts(&self) -> anyhow::Result<()> {
-        ensure!(
-            self.variables.is_empty() && self.shrink_time.is_none(),
-            "--variable and --shrink-time are for a definition with a [host]"
-        );
-        Ok(())
+    /// Refuses each option that is not for this subject.
+    pub(super) fn refuse_others(&self, subject: Subject) -> anyhow::Result<()> {
+        use Subject::{Host, Maelstrom, Protocol};
+        // Without `..`, so that a new option does not compile until it says which subjects obey it. All obey those without a name here.
+        let Arguments {
+            protocol: _,
+            seeds: _,
+            first: _,
+            until_found: _,
+            guided: _,
+            seed: _,
+            nodes: _,
+            report: _,
+            runs_dir: _,
+            jobs: _,
+            time_limit: _,
+            json: _,
+            quiet: _,
+            binary,
+            run_options,
+            variables,
+            shrink_time,
+            scenario,
+            spares,
+            clients,
+            faulty,
+            calm,
+            workload,
+            lease_reads,
+            clock_drift,
+            jumps_under_leases,
+            defect,
+            minimize,
+            trace,
+            svg,
+        } = self;
+        let options: [(&str, bool, &[Subject]); _] = [
+            (
+                "--binary",
+                binary.is_some() || !run_options.is_empty(),
+                &[Maelstrom],
+            ),
+            ("--variable", !variables.is_empty(), &[Host]),
+            ("--shrink-time", shrink_time.is_some(), &[Host]),
+            ("--scenario", scenario.is_some(), &[Protocol, Host]),
+            ("--concurrency", clients.is_some(), &[Protocol, Maelstrom]),
+            ("--faulty", faulty.is_some(), &[Protocol, Maelstrom]),
+            ("--workload", workload.is_some(), &[Protocol, Maelstrom]),
+            ("--spares", spares.is_some(), &[Protocol]),
+            ("--calm", calm.is_some(), &[Protocol]),
+            ("--lease-reads", lease_reads.is_some(), &[Protocol]),
+            ("--clock-drift", clock_drift.is_some(), &[Protocol]),
+            ("--jumps-under-leases", *jumps_under_leases, &[Protocol]),
+            ("--defect", defect.is_some(), &[Protocol]),
+            ("--minimize", minimize.is_some(), &[Protocol]),
+            ("--trace", trace.is_some(), &[Protocol]),
+            ("--svg", svg.is_some(), &[Protocol]),
+        ];
+        match options.iter().find(|it| it.1 && !it.2.contains(&subject)) {
+            Some((option, _, subjects)) => {
+                let subjects = Vec::from_iter(subjects.iter().map(|it| it.words())).join(" or ");
+                bail!("{option} is not for {}, but for {subjects}", subject.words())
+            }
+            None => Ok(()),
+        }
     }
 
     /// How many seeds to run; `None` if only the time ends the search.

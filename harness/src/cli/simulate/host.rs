@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{bail, ensure};
+use anyhow::ensure;
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::time::TimeValLike as _;
 use partita_checker::Verdict;
@@ -12,7 +12,7 @@ use partita_simulator::Scenario;
 use partita_stored_run::RunFile;
 use serde_json::json;
 
-use super::arguments::Arguments;
+use super::arguments::{Arguments, Subject};
 use crate::cli::{Failure, last_run, print, print_json, say};
 use crate::results::listing::Listing;
 use crate::run::progress::{OnInterrupt, Progress};
@@ -110,24 +110,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
 
 /// The definition, and the scenario if one was given.
 fn read(arguments: &Arguments) -> anyhow::Result<(Hosted, Option<Scenario>)> {
-    let of_protocols = [
-        ("--binary", arguments.binary.is_some()),
-        ("--spares", arguments.spares.is_some()),
-        ("--concurrency", arguments.clients.is_some()),
-        ("--faulty", arguments.faulty.is_some()),
-        ("--calm", arguments.calm.is_some()),
-        ("--workload", arguments.workload.is_some()),
-        ("--lease-reads", arguments.lease_reads.is_some()),
-        ("--clock-drift", arguments.clock_drift.is_some()),
-        ("--jumps-under-leases", arguments.jumps_under_leases),
-        ("--defect", arguments.defect.is_some()),
-        ("--minimize", arguments.minimize.is_some()),
-        ("--trace", arguments.trace.is_some()),
-        ("--svg", arguments.svg.is_some()),
-    ];
-    if let Some((option, _)) = of_protocols.iter().find(|it| it.1) {
-        bail!("{option} is not for a definition, whose seeds draw their own runs (docs/cluster/simulate.md)");
-    }
+    arguments.refuse_others(Subject::Host)?;
     let hosted = Hosted::required(&arguments.protocol, arguments.nodes, &arguments.variables)?;
     let Some(scenario) = arguments
         .scenario

@@ -66,7 +66,7 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
 
 /// What all seeds have in common.
 fn request(arguments: &Arguments) -> anyhow::Result<RunRequest> {
-    arguments.refuse_options_of_hosts()?;
+    arguments.refuse_others(super::arguments::Subject::Maelstrom)?;
     let reserved = ["target", "seed", "binary"];
     let mut request = run_options::parse(&arguments.run_options, &reserved).context("after `--`")?;
     let binary = arguments.binary.clone();

@@ -30,6 +30,7 @@ pub(crate) fn begin(run: &RunContext<'_>, live: &LiveCluster) -> anyhow::Result<
         follows_statuses: (facts.has_majorities && !facts.is_ours || facts.definition.is_some())
             && !plan.placement.is_attached()
             && plan.load() == crate::plan::Load::Clients,
+        has_exact_times: false,
         has_monotonic_status: facts.has_monotonic_status,
         has_durable_term: facts.has_durable_term,
         may_forget_term: facts.may_forget_term,

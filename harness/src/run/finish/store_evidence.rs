@@ -94,6 +94,7 @@ fn conditions(
     Conditions {
         nodes: plan.nodes.clone(),
         homes: plan.homes().into_iter().cycle().take(workers).collect(),
+        has_direct_calls: false,
         operation_timeout: plan.operation_timeout_ms.saturating_mul(MS),
         until: kill.map_or(u64::MAX, |it| it.time).min(load.end()),
         impairments,

@@ -4,17 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::process::ExitStatus;
 use std::time::Instant;
 
+use partita_checker::{Model, ObjectLevel};
 use partita_history::{EventType, OpEvent, Value};
 use partita_nemesis::UnexpectedExit;
-use partita_simulator::{Call, CallOutcome, HostRun, Scenario, Violation};
+use partita_protocols::NodeId;
+use partita_simulator::{Call, CallOutcome, HostRun, Scenario, Seen, Violation};
 use partita_stored_run::evidence::expected::{Checking, Expected};
 use partita_stored_run::evidence::recovery_failure::{RecoveryCause, RecoveryFailure};
 use partita_stored_run::evidence::{Crash, Evidence, Identity, Load, Recovery};
-use partita_stored_run::node_record::{Entry, Event, Header, NodeRecord};
-use partita_stored_run::{CheckOutcome, EndReason, FORMAT, Site};
+use partita_stored_run::node_record::NodeRecord;
+use partita_stored_run::{CheckOutcome, EndReason, Site};
 use partita_target::internal::stack_trace;
 
-use super::{Hosted, WORKLOAD};
+use super::{Hosted, WORKLOAD, conditions, node_record};
 use crate::run::observe::crash;
 use crate::simulate::run_directory::TIME_ZERO;
 use crate::text::refusals::Refusals;
@@ -24,18 +26,20 @@ const SOME_NODE: &str = "the host";
 /// The error of a call that has not ended.
 const NO_ANSWER: &str = "no answer";
 
-/// The events of the calls. Each call has the first process that is free, so one that is answered late keeps its own.
-pub(super) fn operations(run: &HostRun) -> Vec<OpEvent> {
-    let (mut events, mut free_from) = (Vec::new(), Vec::<u64>::new());
+/// The events of the calls. Each call has the first process that is free, so one that is answered late keeps its own. Under sequential
+/// consistency a process stays at one node, as the client of a real run does.
+pub(super) fn operations(run: &HostRun, model: &Model) -> Vec<OpEvent> {
+    let (mut events, mut free_from) = (Vec::new(), Vec::<(u64, Option<NodeId>)>::new());
     for call in &run.calls {
+        let home = (model.level() == Some(ObjectLevel::Sequential)).then_some(call.node);
         let process = free_from
             .iter()
-            .position(|&it| it <= call.began_us)
+            .position(|it| it.0 <= call.began_us && it.1 == home)
             .unwrap_or_else(|| {
-                free_from.push(0);
+                free_from.push((0, home));
                 free_from.len() - 1
             });
-        free_from[process] = match call.ended {
+        free_from[process].0 = match call.ended {
             Some((at_us, CallOutcome::Ok(_) | CallOutcome::Fail(_))) => at_us,
             _ => u64::MAX,
         };
@@ -103,6 +107,19 @@ pub(super) fn crash(run: &HostRun, status: ExitStatus, errors: &str) -> Crash {
     }
 }
 
+/// The first `exit` of each node that nobody had asked for. It has the signature of a process that exits with 0.
+fn unasked_exits(run: &HostRun) -> Vec<Crash> {
+    let mut nodes = BTreeSet::new();
+    let exits = (run.nodes.iter()).filter(|it| it.seen == Seen::Exit && nodes.insert(it.node));
+    Vec::from_iter(exits.map(|it| Crash {
+        node: it.node.to_string(),
+        time: Some(it.time_us * 1_000),
+        last_words: "the host wrote `exit`, although the node was neither stopped nor removed".into(),
+        message: partita_nemesis::Exit::from(ExitStatus::default()).to_string(),
+        ..Crash::default()
+    }))
+}
+
 /// The founders, and the nodes that were started to be added.
 fn nodes(scenario: &Scenario, run: &HostRun) -> Vec<String> {
     let founders = (1..=scenario.options.nodes).map(|number| format!("n{number}"));
@@ -116,12 +133,16 @@ fn nodes(scenario: &Scenario, run: &HostRun) -> Vec<String> {
 
 pub(super) fn of_run(
     hosted: &Hosted,
-    scenario: &Scenario,
+    (scenario, model): (&Scenario, &Model),
     run: &HostRun,
     crash: Option<Crash>,
 ) -> (Evidence, NodeRecord) {
     let (report, nodes) = (&run.recorded.report, nodes(scenario, run));
-    let healed_us = report.virtual_us.min(scenario.options.faulty_ms * 1_000);
+    // For the judge, the time of the bare majority is one with a fault.
+    let healed_us = match run.majority.is_empty() {
+        true => report.virtual_us.min(scenario.options.faulty_ms * 1_000),
+        false => run.returned_us.unwrap_or(report.virtual_us),
+    };
     let is_ok = |it: &&Call| matches!(it.ended, Some((_, CallOutcome::Ok(_))));
     let of_load = || run.calls.iter().filter(|it| it.began_us < healed_us);
     let served = run
@@ -154,7 +175,7 @@ pub(super) fn of_run(
         },
         expected: Expected {
             checking: Checking {
-                models: vec![WORKLOAD.into()],
+                models: vec![model.name.into()],
                 time: crate::check::TIME,
                 memory_bytes: crate::check::MEMORY_BYTES,
                 ..Checking::default()
@@ -183,41 +204,41 @@ pub(super) fn of_run(
         ..Evidence::default()
     };
     let mut evidence = match &report.violation {
-        Some(violation) => with_ending(evidence, violation, run),
+        Some(violation) => with_ending(evidence, violation, run, scenario),
         None => evidence,
     };
-    let exit = |it: &Crash| Entry {
-        time: it.time.unwrap_or_default(),
-        node: it.node.clone(),
-        event: Event::Exited {
-            how: it.last_words.clone(),
-            data_since: 0,
-        },
-    };
-    let record = NodeRecord {
-        header: Header {
-            format: FORMAT,
-            nodes,
-            sees_exits: Some(true),
-            writes_trace: hosted.host.writes_trace,
-            ..Header::default()
-        },
-        entries: crash.iter().map(exit).collect(),
-    };
-    evidence.exits.first = crash.as_ref().and_then(|it| it.time);
-    evidence.exits.crashes.extend(crash);
+    evidence.exits.crashes = unasked_exits(run).into_iter().chain(crash).collect();
+    evidence.exits.first = evidence.exits.crashes.first().and_then(|it| it.time);
+    if scenario
+        .host
+        .as_ref()
+        .is_some_and(|it| hosted.promises_liveness(it))
+    {
+        let conditions = conditions::of(&evidence, hosted, scenario, run);
+        evidence.expected.promises_liveness = true;
+        evidence.expected.without_majorities = conditions.as_ref().err().map(|it| (*it).to_owned());
+        evidence.liveness = conditions.ok();
+    }
+    let record = node_record::of(&hosted.host, nodes, run, &evidence.exits.crashes);
     (evidence, record)
 }
 
 /// Adds what the simulator itself has noticed.
-fn with_ending(mut evidence: Evidence, violation: &Violation, run: &HostRun) -> Evidence {
+fn with_ending(
+    mut evidence: Evidence,
+    violation: &Violation,
+    run: &HostRun,
+    scenario: &Scenario,
+) -> Evidence {
     let (recovery, what) = (&mut evidence.recovery, violation.what.clone());
+    let since_us = run.returned_us.unwrap_or(scenario.options.faulty_ms * 1_000);
+    if run.returned_us.is_none() {
+        recovery.bare_majority = run.majority.iter().map(ToString::to_string).collect();
+    }
     match violation.property {
         Violation::PROGRESS | Violation::LEADERSHIP => {
-            let is_relevant = |it: &&Call| {
-                Some(it.began_us * 1_000) >= recovery.since
-                    && violation.node.is_none_or(|leader| leader == it.node)
-            };
+            let is_relevant =
+                |it: &&Call| it.began_us >= since_us && violation.node.is_none_or(|leader| leader == it.node);
             let refused = Vec::from_iter(run.calls.iter().filter(is_relevant).filter_map(
                 |it| match &it.ended {
                     Some((_, CallOutcome::Fail(why) | CallOutcome::Info(why))) if !why.is_empty() => {
@@ -250,6 +271,10 @@ fn with_ending(mut evidence: Evidence, violation: &Violation, run: &HostRun) -> 
         Violation::CATCHING_UP => recovery.failures.push(RecoveryFailure {
             nodes: violation.node.iter().map(ToString::to_string).collect(),
             ..RecoveryFailure::of(RecoveryCause::StuckReplica, what)
+        }),
+        Violation::COMING_BACK => recovery.failures.push(RecoveryFailure {
+            nodes: violation.node.iter().map(ToString::to_string).collect(),
+            ..RecoveryFailure::of(RecoveryCause::NodeDoesNotServe, what)
         }),
         property => {
             (evidence.load.ended, *recovery) = (EndReason::Violation, Recovery::unfinished(None));

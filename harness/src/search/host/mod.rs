@@ -1,12 +1,18 @@
 //! Searches a user's host for violations in the simulator.
 //!
-//! - [`Hosted`]: the definition, and what each seed draws from it. [`process`]: its program.
-//! - [`seed`]: runs one scenario, and has it judged. [`evidence`]: what the judge is given.
+//! - [`Hosted`]: the definition, and what each seed draws from it. [`promises`]: what it is held to. [`process`], [`pipes`]: its program.
+//! - [`seed`]: runs one scenario, and has it judged. [`evidence`], [`node_record`], [`conditions`]: what the judge is given.
+//! - [`reached`]: whether the seeds together have earned a pass.
 //! - [`search`]: many seeds, on all cores. [`shrink`]: the smallest scenario of a finding. [`store`]: a run as a directory.
 //! - [`tested`]: the seeds that count as tries of a finding.
 
+mod conditions;
 mod evidence;
+mod node_record;
+mod pipes;
 mod process;
+pub(crate) mod promises;
+mod reached;
 pub(crate) mod search;
 pub(crate) mod seed;
 pub(crate) mod shrink;
@@ -17,14 +23,15 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, bail, ensure};
 use partita_simulator::schedule::Schedule;
-use partita_simulator::{HostScenario, Options, Scenario};
+use partita_simulator::{HostScenario, Options, Scenario, is_ruled_out, long_fault};
 use partita_targets::Host;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use crate::plan::variables;
+use crate::registry::consistency::Consistency;
 use crate::registry::name_lookup::unknown;
 use crate::triage::known::{self, Suppression};
 
@@ -36,6 +43,13 @@ const LEAST_NODES: usize = 3;
 /// Each seed draws how likely its variables are to leave their first values. Some bugs need several defaults, and others several options.
 const UNUSUAL_SHARES: [f64; 3] = [0.15, 0.4, 0.65];
 
+/// The share of seeds with one long fault, if the definition promises liveness.
+const WITH_LONG_FAULT: f64 = 0.2;
+/// Such a fault outlasts the promised outage by so many milliseconds. It is shorter under a very long promise, since each read has the
+/// whole list.
+const LONG_FAULT_EXCESS_MS: u64 = 2_000;
+const LONG_FAULT_MS_MAX: u64 = 12_000;
+
 /// A definition with a host, and what the user has fixed of it.
 pub(crate) struct Hosted {
     /// The absolute path of the definition, with its variant.
@@ -46,6 +60,9 @@ pub(crate) struct Hosted {
     /// The numbers of founding voters.
     voters: std::ops::RangeInclusive<usize>,
     given: BTreeMap<String, String>,
+    /// What the options of a hunt promise in place of the definition.
+    pub(crate) max_outage_ms: Option<u64>,
+    pub(crate) consistency: Option<Consistency>,
 }
 
 impl Hosted {
@@ -75,7 +92,17 @@ impl Hosted {
             values.insert(name.to_owned(), value.to_owned());
         }
         let (least, most) = (host.least_nodes.unwrap_or(LEAST_NODES), Options::HOST_VOTERS_MAX);
+        promises::check(&host)?;
+        // Beside real nodes, `[run] nodes` is only the size of a single run of those.
+        let nodes = nodes.or(host.nodes.filter(|_| !host.has_nodes));
         let voters = nodes.map_or(least..=most, |it| it..=it);
+        if let Some(least) = host.least_nodes.filter(|least| least > voters.start()) {
+            bail!(
+                "`{}` needs at least {least} nodes, not {}: change --nodes",
+                host.name,
+                voters.start()
+            );
+        }
         ensure!(
             (1..=most).contains(voters.start()),
             "the cluster of a host begins with 1 to {most} voters, and not with {}",
@@ -92,6 +119,8 @@ impl Hosted {
             host,
             voters,
             given: values,
+            max_outage_ms: None,
+            consistency: None,
         }))
     }
 
@@ -108,7 +137,7 @@ impl Hosted {
         Some(hosted.context("if the definition has moved, use `partita simulate DEFINITION --scenario FILE`"))
     }
 
-    /// The options and the variables of a seed. It has no faults yet.
+    /// The options and the variables of a seed. It has no faults yet, unless it is to have a single long one.
     pub(crate) fn draw(&self, seed: u64) -> Scenario {
         let mut random = partita_generator::random(seed, "variables");
         let share = UNUSUAL_SHARES[random.random_range(0..UNUSUAL_SHARES.len())];
@@ -118,19 +147,37 @@ impl Hosted {
                 .filter(|_| random.random_bool(share));
             Some((it.name.clone(), other?.clone()))
         });
-        let options = Options::for_host(seed, self.voters.clone());
+        let (mut options, without) = (
+            Options::for_host(seed, self.voters.clone()),
+            &self.host.without_faults,
+        );
+        if is_ruled_out(without, "clock-skew") {
+            options.clock_drift_percent = 0;
+        }
+        let mut host = HostScenario {
+            variables: drawn.collect(),
+            max_outage_ms: self.max_outage_ms,
+            bare_majority: !self.host.has_fixed_leader,
+            ..HostScenario::default()
+        };
+        let (is_live, outage_ms) = (self.promises_liveness(&host), self.outage_limit_ms(&host));
+        // A write that outlasts an election would depose a healthy leader.
+        host.steady_disks = is_live || is_ruled_out(without, "slow-fsync");
+        let long_ms = (outage_ms.unwrap_or(0) + LONG_FAULT_EXCESS_MS).min(LONG_FAULT_MS_MAX);
+        let schedule = match is_live && random.random_bool(WITH_LONG_FAULT) {
+            true => long_fault(seed, &mut options, long_ms),
+            false => Schedule::default(),
+        };
         self.adopt(Scenario {
-            host: Some(HostScenario {
-                variables: drawn.collect(),
-                ..HostScenario::default()
-            }),
-            ..Scenario::new("", seed, options, Schedule::default())
+            host: Some(host),
+            ..Scenario::new("", seed, options, schedule)
         })
     }
 
     /// A scenario for the definition as it is today, with the values that the user has given.
     pub(crate) fn adopt(&self, scenario: Scenario) -> Scenario {
-        let stored = scenario.host.unwrap_or_default().variables;
+        let host = scenario.host.unwrap_or_default();
+        let stored = &host.variables;
         let variables = self.host.variables.iter().map(|it| {
             let value = self.given.get(&it.name).or(stored.get(&it.name));
             let value = partita_secrets::unmasked(value.unwrap_or(&it.values[0]), &it.values);
@@ -143,6 +190,9 @@ impl Hosted {
             host: Some(HostScenario {
                 definition: self.definition.clone(),
                 variables: variables.collect(),
+                max_outage_ms: self.max_outage_ms.or(host.max_outage_ms),
+                consistency: (self.consistency.map(|it| it.name().to_owned())).or(host.consistency.clone()),
+                ..host.clone()
             }),
             ..scenario
         }

@@ -1,20 +1,19 @@
 //! The process of a host, as the simulator's [`Pipe`].
 
 use std::fs::File;
-use std::io::{BufRead, BufReader, Read, Seek, SeekFrom, Write};
-use std::os::unix::process::CommandExt;
-use std::process::{Child, ChildStdin, ChildStdout, Command, ExitStatus, Stdio};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
-use std::sync::{Arc, mpsc};
+use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
+use std::os::unix::process::ExitStatusExt as _;
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow, bail};
-use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
+use nix::sys::signal::Signal;
 use partita_history::printable;
+use partita_kernel::child::TiedGroup;
 use partita_simulator::Pipe;
 use partita_targets::Host;
 
+use super::pipes::Pipes;
 use crate::text::console::shortened;
 
 /// The version of the interface, and the commands that a host may leave out.
@@ -32,14 +31,13 @@ const ERRORS_BYTES_MAX: u64 = 1 << 20;
 const QUOTE_MAX: usize = 300;
 
 pub(super) struct Process {
-    child: Child,
-    input: ChildStdin,
-    output: BufReader<ChildStdout>,
+    pipes: BufReader<Pipes>,
+    /// Ends the host and all that it has started.
+    _group: TiedGroup,
     /// Its standard error since the run began.
     errors: File,
     /// The optional commands that it understands.
     pub(super) commands: Vec<String>,
-    watchdog: Watchdog,
     /// Why the last exchange failed, unless the host has ended by itself.
     complaint: Option<String>,
 }
@@ -51,59 +49,19 @@ pub(super) enum End {
     Broken(anyhow::Error),
 }
 
-/// Kills a host that takes too long. A timeout on each read would cost a call to the kernel for each batch.
-struct Watchdog {
-    watched: Arc<Watched>,
-    stop: Option<mpsc::Sender<()>>,
-    thread: Option<std::thread::JoinHandle<()>>,
-}
-
-#[derive(Default)]
-struct Watched {
-    /// The seconds that the host still has, plus 1; 0 while nobody waits for it.
-    seconds_left: AtomicU64,
-    has_killed: AtomicBool,
-}
-
-impl Watchdog {
-    fn start(group: Pid) -> Watchdog {
-        let (watched, (stop, stopped)) = (Arc::<Watched>::default(), mpsc::channel());
-        let shared = Arc::clone(&watched);
-        let watch = move || {
-            // Counting its own seconds, it does not blame the host for a time in which the machine slept.
-            while stopped.recv_timeout(Duration::from_secs(1)) == Err(mpsc::RecvTimeoutError::Timeout) {
-                if shared
-                    .seconds_left
-                    .fetch_update(Relaxed, Relaxed, |it| it.checked_sub(1))
-                    == Ok(1)
-                {
-                    shared.has_killed.store(true, Relaxed);
-                    let _ = killpg(group, Signal::SIGKILL);
-                }
-            }
-        };
-        Watchdog {
-            watched,
-            stop: Some(stop),
-            thread: Some(std::thread::spawn(watch)),
-        }
-    }
-
-    fn allow(&self, seconds: Option<u64>) {
-        self.watched
-            .seconds_left
-            .store(seconds.map_or(0, |it| it + 1), Relaxed);
-    }
-
-    fn end(&mut self) {
-        self.stop = None;
-        let _ = self.thread.take().map(|it| it.join());
-    }
-}
-
 impl Process {
-    /// Starts the host, and reads its first line. The kernel kills it when the calling thread ends.
+    /// Starts the host, and reads its first line.
     pub(super) fn start(host: &Host) -> anyhow::Result<Process> {
+        let (mut process, mut line) = Process::spawn(host)?;
+        if line.is_empty() && process.status().is_some_and(is_from_outside) {
+            (process, line) = Process::spawn(host)?;
+        }
+        process.greet(&host.command[0], &line)?;
+        Ok(process)
+    }
+
+    /// Also returns what there is of the first line.
+    fn spawn(host: &Host) -> anyhow::Result<(Process, String)> {
         let (program, arguments) = host.command.split_first().context("the host has no command")?;
         let path = match program.contains('/') {
             true => host.folder.join(program),
@@ -122,49 +80,49 @@ impl Process {
             .env_remove("PARTITA_TRACE")
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
-            .stderr(errors.try_clone()?)
-            .process_group(0);
-        partita_kernel::child::tie(&mut command);
-        let mut child = command.spawn().map_err(|error| {
+            .stderr(errors.try_clone()?);
+        let group = TiedGroup::with_strays().context("can't start a shell")?;
+        group.add(&mut command);
+        let child = command.spawn().map_err(|error| {
             let folder = host.folder.display();
             anyhow!("the host `{program}` can't be started in `{folder}`: {error}; build it, or correct [host] command")
         })?;
-        let (input, output) = child
-            .stdin
-            .take()
-            .zip(child.stdout.take())
-            .context("the host has no pipes")?;
         let mut process = Process {
-            watchdog: Watchdog::start(Pid::from_raw(child.id().cast_signed())),
-            child,
-            input,
-            output: BufReader::with_capacity(1 << 16, output),
+            pipes: BufReader::with_capacity(1 << 16, Pipes::of(child)?),
+            _group: group,
             errors,
             commands: Vec::new(),
             complaint: None,
         };
-        process.watchdog.allow(Some(START_SECONDS));
+        process
+            .pipes
+            .get_mut()
+            .send("", Duration::from_secs(START_SECONDS));
         let mut line = String::new();
-        let is_read = process.read_line(&mut line, QUOTE_MAX as u64);
-        process.watchdog.allow(None);
+        process.read_line(&mut line, QUOTE_MAX as u64);
+        Ok((process, line))
+    }
+
+    /// Takes the optional commands from the first line.
+    fn greet(&mut self, program: &str, line: &str) -> anyhow::Result<()> {
         let mut words = line.split_whitespace();
         match (words.next(), words.next()) {
-            (Some("host"), Some(VERSION)) => process.commands.extend(words.map(str::to_owned)),
+            (Some("host"), Some(VERSION)) => self.commands.extend(words.map(str::to_owned)),
             (Some("host"), Some(version)) => bail!(
                 "the host `{program}` has version {} of the interface, and this Partita knows only {VERSION}",
                 printable(version)
             ),
             _ => {
-                let did = match is_read || !line.is_empty() {
+                let did = match !line.is_empty() {
                     true => format!("began with `{}`", printable(line.trim_end())),
-                    false => format!("wrote nothing{}", last_words(&process.errors())),
+                    false => format!("wrote nothing{}", last_words(&self.errors())),
                 };
                 bail!(
                     "the host `{program}` must begin with the line `host {VERSION}` (docs/reference/hosts.md), but {did}"
                 );
             }
         }
-        if let Some(other) = process
+        if let Some(other) = self
             .commands
             .iter()
             .find(|it| !OPTIONAL_COMMANDS.contains(&it.as_str()))
@@ -175,7 +133,7 @@ impl Process {
                 OPTIONAL_COMMANDS.join(", ")
             );
         }
-        Ok(process)
+        Ok(())
     }
 
     /// Forgets what the host has written to its standard error, which would otherwise grow with each seed.
@@ -195,7 +153,7 @@ impl Process {
 
     /// Appends a line of at most so many bytes. Returns whether it is whole.
     fn read_line(&mut self, text: &mut String, bytes_max: u64) -> bool {
-        match (&mut self.output).take(bytes_max).read_line(text) {
+        match (&mut self.pipes).take(bytes_max).read_line(text) {
             Ok(length) => length > 0 && text.ends_with('\n'),
             Err(error) => {
                 self.complaint = Some(format!("wrote a line that can't be read: {error}"));
@@ -209,17 +167,37 @@ impl Process {
         if let Some(complaint) = self.complaint.take() {
             return End::Broken(anyhow!("the host {complaint}{}", last_words(&self.errors())));
         }
-        // It may close its output before it has printed its stack.
-        let began = Instant::now();
-        while began.elapsed().as_secs() < BATCH_SECONDS {
-            match self.child.try_wait() {
-                Ok(Some(status)) => return End::Crashed(status, self.errors()),
-                Ok(None) => std::thread::sleep(Duration::from_millis(1)),
-                Err(error) => return End::Broken(error.into()),
-            }
+        match self.status() {
+            Some(status) => End::Crashed(status, self.errors()),
+            None => End::Broken(anyhow!("the host closed its input or its output, and went on")),
         }
-        End::Broken(anyhow!("the host closed its input or its output, and went on"))
     }
+
+    /// How it has ended, if it does so soon. It may close its output before it has printed its stack.
+    fn status(&mut self) -> Option<ExitStatus> {
+        let began = Instant::now();
+        loop {
+            let status = self.pipes.get_mut().status();
+            if status.is_some() || began.elapsed().as_secs() >= BATCH_SECONDS {
+                return status;
+            }
+            std::thread::sleep(Duration::from_millis(1));
+        }
+    }
+}
+
+/// Whether a signal to the whole job, or a lack of memory, may have ended a host so. A program that handles such a signal exits with 0, or
+/// with the code that a shell would report.
+pub(super) fn is_from_outside(status: ExitStatus) -> bool {
+    let signal = status.signal().or(status.code().map(|it| it - 128));
+    let outside = [
+        Signal::SIGHUP,
+        Signal::SIGINT,
+        Signal::SIGQUIT,
+        Signal::SIGKILL,
+        Signal::SIGTERM,
+    ];
+    status.success() || outside.iter().any(|&it| signal == Some(it as i32))
 }
 
 fn last_words(errors: &str) -> String {
@@ -232,9 +210,7 @@ fn last_words(errors: &str) -> String {
 
 impl Pipe for Process {
     fn exchange(&mut self, commands: &str, effects: &mut String) -> bool {
-        self.watchdog.allow(Some(BATCH_SECONDS));
-        // What a host has written before it ended is read even if it takes no more commands.
-        let _ = self.input.write_all(commands.as_bytes());
+        (self.pipes.get_mut()).send(commands, Duration::from_secs(BATCH_SECONDS));
         let is_done = loop {
             let start = effects.len();
             if !self.read_line(effects, BATCH_BYTES_MAX.saturating_sub(start as u64)) {
@@ -249,12 +225,11 @@ impl Pipe for Process {
                 break true;
             }
         };
-        self.watchdog.allow(None);
         // The simulator cuts what it keeps of a line.
         if let std::borrow::Cow::Owned(hidden) = partita_secrets::hide(effects) {
             *effects = hidden;
         }
-        if !is_done && self.watchdog.watched.has_killed.load(Relaxed) {
+        if !is_done && self.pipes.get_ref().is_overdue() {
             let batch = commands.lines().filter(|it| !it.starts_with("begin "));
             let batch = shortened(&Vec::from_iter(batch).join("; "), QUOTE_MAX);
             self.complaint = Some(format!(
@@ -262,16 +237,5 @@ impl Pipe for Process {
             ));
         }
         is_done
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        self.watchdog.end();
-        // Once it has been waited for, its id may belong to another process.
-        if matches!(self.child.try_wait(), Ok(None)) {
-            let _ = killpg(Pid::from_raw(self.child.id().cast_signed()), Signal::SIGKILL);
-        }
-        let _ = self.child.wait();
     }
 }

@@ -15,7 +15,7 @@ use partita_simulator::{CallOutcome, Phase, Scenario};
 
 use self::examples::Examples;
 use super::Hosted;
-use super::process::OPTIONAL_COMMANDS;
+use super::reached::Reached;
 use super::seed::{Judged, Runner};
 use super::tested::Tested;
 use crate::os::jobs;
@@ -64,7 +64,7 @@ pub(crate) struct Totals {
     /// The invariants that any seed could check, and those that any could not.
     pub(crate) checked: BTreeSet<&'static str>,
     unchecked: BTreeSet<&'static str>,
-    commands: Vec<String>,
+    reached: Reached,
     /// The first seed in which the host did something else the second time.
     pub(crate) unrepeated: Option<u64>,
     /// The first seed that can't be judged, and the first that did too little, each with its reason.
@@ -82,7 +82,7 @@ impl HostSearch<'_> {
     pub(crate) fn run(&self, progress: &mut dyn FnMut(&Tally)) -> anyhow::Result<Searched> {
         let mut searched = Searched {
             totals: Totals {
-                commands: Runner::new(self.hosted).commands()?,
+                reached: Reached::begin(self.hosted)?,
                 ..Totals::default()
             },
             tested: Tested::default(),
@@ -148,6 +148,7 @@ impl Totals {
         for record in judged.run.faults.iter().filter(|it| it.phase == Phase::Injected) {
             *self.faults.entry(record.fault.name()).or_default() += 1;
         }
+        self.reached.add(&judged);
         self.checked.extend(&judged.checked);
         self.unchecked.extend(&judged.unchecked);
         let told = |why: &str| format!("seed {}: {}", report.seed, printable(why));
@@ -179,14 +180,7 @@ impl Totals {
             true => Some("the invariants of consensus, since the host writes no trace".to_owned()),
             false => unchecked.map(|it| format!("{it}, whose events the trace lacks")),
         };
-        let lacking = OPTIONAL_COMMANDS
-            .into_iter()
-            .filter(|it| !self.commands.iter().any(|own| own == it));
-        let commands = listed(lacking.collect())
-            .map(|it| format!("{it}, which the host does not list among its commands"));
-        let failover =
-            (self.elections == 0).then(|| "failovers, since no status showed a second leader".into());
-        invariants.into_iter().chain(commands).chain(failover).collect()
+        invariants.into_iter().chain(self.reached.gaps()).collect()
     }
 
     /// Says that the host does not repeat its runs, if that was seen.
@@ -211,9 +205,9 @@ impl Totals {
                 .map(|it| format!("{count} of {seeds} did too little for a pass, first {it}")),
             lack: match self.is_interrupted {
                 true => Some("then the search was interrupted"),
-                false => {
-                    (self.tally.finished > 0 && self.operations == 0).then_some("no operation succeeded")
-                }
+                false => (self.tally.finished > 0 && self.operations == 0)
+                    .then_some("no operation succeeded")
+                    .or(self.reached.lack()),
             },
             error: self.error.clone(),
         }

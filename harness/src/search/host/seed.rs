@@ -1,20 +1,20 @@
 //! Runs one scenario on a host, and has it judged.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::SystemTime;
 
 use anyhow::{Context, anyhow};
 use humantime::format_rfc3339_seconds;
-use partita_checker::Model;
 use partita_history::{History, OpEvent, printable};
 use partita_simulator::schedule::Fault;
-use partita_simulator::{HostRun, HostSettings, Overrides, Phase, Scenario, simulate_host};
+use partita_simulator::{
+    HostRun, HostSettings, Overrides, Phase, Scenario, remembers_through_crash, simulate_host,
+};
 use partita_stored_run::evidence::Evidence;
 use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::{RunFile, Summary};
 
-use super::process::{End, Process};
+use super::process::{End, Process, is_from_outside};
 use super::{Hosted, WORKLOAD, evidence};
 use crate::judge::trace_file::Trace;
 use crate::judge::violations::{self, Violation};
@@ -33,6 +33,8 @@ pub(crate) struct Runner<'a> {
 pub(crate) struct Judged {
     /// With the faults that it drew.
     pub(crate) scenario: Scenario,
+    /// Whether its seed drew them, and it was not a stored scenario.
+    pub(super) is_drawn: bool,
     pub(crate) run: HostRun,
     pub(super) operations: Vec<OpEvent>,
     pub(super) evidence: Evidence,
@@ -66,11 +68,31 @@ impl<'a> Runner<'a> {
 
     /// Runs a seed, which draws its faults. A run that is `traced` also has its messages and logs.
     pub(crate) fn seed(&mut self, seed: u64, traced: bool) -> anyhow::Result<Judged> {
+        let scenario = self.hosted.draw(seed);
         let overrides = Overrides {
+            schedule: Some(scenario.schedule.clone()).filter(|it| !it.0.is_empty()),
             traced,
             ..Overrides::default()
         };
-        self.run(&self.hosted.draw(seed), overrides)
+        Ok(Judged {
+            is_drawn: true,
+            ..self.run(&scenario, overrides)?
+        })
+    }
+
+    /// Whether a node keeps through `crash` what it has not stored.
+    pub(super) fn ignores_crashes(mut self) -> anyhow::Result<bool> {
+        let (has_ticks, scenario) = (
+            self.commands()?.iter().any(|it| it == "tick"),
+            self.hosted.draw(0),
+        );
+        let (Some(mut process), Some(host)) = (self.process, scenario.host) else {
+            return Ok(false);
+        };
+        Ok(
+            remembers_through_crash(&mut process, has_ticks, scenario.options.nodes, &host.variables)
+                .is_some(),
+        )
     }
 
     pub(crate) fn replay(&mut self, scenario: &Scenario, traced: bool) -> anyhow::Result<Judged> {
@@ -83,15 +105,21 @@ impl<'a> Runner<'a> {
         )
     }
 
-    /// # Errors
-    /// When the host can't be started, or the run can't be judged.
-    pub(super) fn run(&mut self, scenario: &Scenario, overrides: Overrides) -> anyhow::Result<Judged> {
-        let (hosted, commands, none) = (self.hosted, self.commands()?, BTreeMap::new());
+    /// Also says how the host has ended, if it has.
+    fn simulate(
+        &mut self,
+        scenario: &Scenario,
+        overrides: Overrides,
+    ) -> anyhow::Result<(HostRun, Option<End>)> {
+        let (hosted, commands) = (self.hosted, self.commands()?);
         let mut process = self.process.take().context("the host is gone")?;
+        let host = scenario.host.as_ref().context("the scenario is not of a host")?;
         let settings = HostSettings {
             commands: &commands,
-            variables: scenario.host.as_ref().map_or(&none, |it| &it.variables),
+            scenario: host,
             without_faults: &hosted.host.without_faults,
+            least_voters: hosted.host.least_nodes.unwrap_or(1),
+            max_outage_ms: hosted.outage_limit_ms(host),
             recovery_limit_ms: u64::try_from(hosted.recovery_limit().as_millis())?,
         };
         process.clear_errors();
@@ -102,32 +130,54 @@ impl<'a> Runner<'a> {
             &scenario.options,
             overrides,
         );
-        let (mut crash, mut error) = (None, None);
-        match run
+        let end = match run
             .recorded
             .report
             .violation
             .as_ref()
             .map(|it| (it.property, &it.what))
         {
-            Some((partita_simulator::Violation::PIPE, _)) => match process.end() {
-                End::Crashed(status, errors) => crash = Some(evidence::crash(&run, status, &errors)),
-                End::Broken(why) => error = Some(why),
-            },
-            Some((partita_simulator::Violation::NONSENSE, what)) => {
-                error = Some(anyhow!(
-                    "the host wrote {} (docs/reference/hosts.md)",
-                    printable(what)
-                ));
+            Some((partita_simulator::Violation::PIPE, _)) => Some(process.end()),
+            Some((partita_simulator::Violation::NONSENSE, what)) => Some(End::Broken(anyhow!(
+                "the host wrote {} (docs/reference/hosts.md)",
+                printable(what)
+            ))),
+            _ => {
+                self.process = Some(process);
+                None
             }
-            _ => self.process = Some(process),
-        }
+        };
+        Ok((run, end))
+    }
+
+    /// # Errors
+    /// When the host can't be started, or the run can't be judged.
+    pub(super) fn run(&mut self, scenario: &Scenario, overrides: Overrides) -> anyhow::Result<Judged> {
+        let again = Overrides {
+            schedule: overrides.schedule.clone(),
+            turns: overrides.turns.clone(),
+            load: None,
+            ..overrides
+        };
+        let (hosted, model) = (self.hosted, self.hosted.model(scenario)?);
+        let (run, end) = match self.simulate(scenario, overrides)? {
+            // A host is to blame for such an end only if it comes again.
+            (_, Some(End::Crashed(status, _))) if is_from_outside(status) => {
+                self.simulate(scenario, again)?
+            }
+            first => first,
+        };
+        let (crash, mut error) = match end {
+            Some(End::Crashed(status, errors)) => (Some(evidence::crash(&run, status, &errors)), None),
+            Some(End::Broken(why)) => (None, Some(why)),
+            None => (None, None),
+        };
         let scenario = Scenario {
             schedule: run.recorded.schedule.clone(),
             ..scenario.clone()
         };
-        let (evidence, record) = evidence::of_run(hosted, &scenario, &run, crash);
-        let operations = evidence::operations(&run);
+        let (evidence, record) = evidence::of_run(hosted, (&scenario, model), &run, crash);
+        let operations = evidence::operations(&run, model);
         let history = History::from_events(run_directory::events(&operations, &run.faults))?;
         let trace = (hosted.host.writes_trace || !run.trace.is_empty())
             .then(|| Trace::of_text(&run.trace))
@@ -150,12 +200,12 @@ impl<'a> Runner<'a> {
             .flat_map(|it| &it.unchecked)
             .map(|it| it.0)
             .collect();
-        let model = Model::by_name(WORKLOAD).context("there is no model of lists")?;
         let summary = crate::judge::judge_in_memory(&evidence, &history, (&record, trace), model)?;
         Ok(Judged {
             violations: violations::in_order(&evidence, &summary, WORKLOAD),
             error: error.map(|it| format!("in seed {}, {it:#}", scenario.seed)),
             scenario,
+            is_drawn: false,
             run,
             operations,
             evidence,

@@ -24,6 +24,9 @@ pub(crate) fn shrink(
     let (hosted, runner) = (runner.hosted, RefCell::new(Some(runner)));
     // For `minimize`, a run violates a property if it has the finding.
     let run = |scenario: &Scenario, overrides| {
+        if scenario.options.nodes < hosted.host.least_nodes.unwrap_or(1) {
+            return nothing_found(scenario.seed);
+        }
         let mut runner = runner.borrow_mut();
         let judged = runner
             .as_mut()
@@ -59,7 +62,14 @@ pub(crate) fn shrink(
         let Ok(small) = minimize(&scenario, RUNS_MAX, &run);
         small.map_or(scenario.clone(), |it| it.0)
     };
-    let small = smaller(scenario.clone());
+    let mut all_return = scenario.clone();
+    all_return.host.iter_mut().for_each(|it| it.bare_majority = false);
+    let fails = |it: &Scenario| run(it, it.overrides()).report.violation.is_some();
+    let small = smaller(if fails(&all_return) {
+        all_return
+    } else {
+        scenario.clone()
+    });
     let mut best = small.clone();
     for (name, _) in hosted.unusual(&small) {
         let mut usual = best.clone();
@@ -73,7 +83,7 @@ pub(crate) fn shrink(
             seed,
             ..usual.clone()
         });
-        best = (candidates.find(|it| run(it, it.overrides()).report.violation.is_some())).unwrap_or(best);
+        best = (candidates.find(fails)).unwrap_or(best);
     }
     if best == small { small } else { smaller(best) }
 }
@@ -116,11 +126,15 @@ pub(crate) fn steps(scenario: &Scenario) -> Vec<String> {
         .as_ref()
         .map(|it| format!(" and {}", counted(it.len() as u64, "request")));
     let start = format!(
-        "{} at first, {}{} until {}, and then the recovery",
+        "{} at first, {}{} until {}, and then the recovery{}",
         counted(scenario.options.nodes as u64, "voter"),
         counted(scenario.schedule.0.len() as u64, "fault"),
         requests.unwrap_or_default(),
-        clock(healed_us * 1_000, 3)
+        clock(healed_us * 1_000, 3),
+        match scenario.host.as_ref().is_some_and(|it| it.bare_majority) {
+            true => ", which begins with a bare majority if the members allow that",
+            false => "",
+        }
     );
     [start].into_iter().chain(faults).collect()
 }

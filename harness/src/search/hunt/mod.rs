@@ -151,8 +151,8 @@ pub(crate) struct Session {
     pub(crate) unjudged_ms: u64,
     pub(crate) tally: Tally,
     pub(crate) simulated: Option<simulation::Simulated>,
-    /// Whether the definition has a host that the options keep from being simulated.
-    pub(crate) leaves_host_out: bool,
+    /// Why the host of its definition is not searched, as a clause.
+    pub(crate) without_host: Option<String>,
     /// Whether no real run is meant to follow the simulation.
     pub(crate) is_only_simulated: bool,
     /// Whether any drawn run has done enough, with a known violation or without.
@@ -464,7 +464,8 @@ impl Hunt {
             (CheckKind::Faults, plan.faults_left_out(is_drawn)),
         ];
         let gaps = gaps.into_iter().map(|(kind, what)| (kind.name(), what));
-        let host = (self.session.leaves_host_out).then(|| simulation::LEFT_OUT.to_owned());
+        let host =
+            (self.session.without_host.as_ref()).map(|why| format!("the host in the simulator, since {why}"));
         let gaps = gaps.chain([("host", host)]);
         gaps.filter_map(|(subject, what)| Some((subject.to_owned(), what?)))
             .collect()

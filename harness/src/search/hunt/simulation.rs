@@ -12,11 +12,11 @@ use serde::Serialize;
 use super::budget::Budget;
 use super::saved_state::StoredViolation;
 use super::{FAULTS, Hunt, TAG};
-use crate::plan::Plan;
+use crate::plan::{Plan, RunRequest};
 use crate::run::lock;
 use crate::search::driver::Driver;
-use crate::search::host::Hosted;
 use crate::search::host::search::{HostSearch, Totals};
+use crate::search::host::{Hosted, promises};
 use crate::search::tally::Tally;
 use crate::text::units::counted;
 use crate::triage::Case;
@@ -25,10 +25,6 @@ use crate::triage::Case;
 const ONE_IN: u32 = 4;
 /// The longest time for shrinking one finding. Most take a few seconds.
 const SHRINK_TIME: Duration = Duration::from_secs(20);
-
-/// The gap of a hunt that [leaves the host out](hosted).
-pub(super) const LEFT_OUT: &str = "the host in the simulator, since this hunt names its own faults, programs or cluster, or more than 5 nodes; \
-                                   `partita simulate` searches it";
 
 /// What the simulator has done in this night.
 #[derive(Clone, Debug, Serialize)]
@@ -59,28 +55,50 @@ impl Simulated {
     }
 }
 
-/// The host that a hunt of this plan searches. A hunt that names its own faults, programs or cluster is about those alone.
+/// What a hunt does with the host of its definition.
+pub(crate) enum HostUse {
+    /// The definition has none.
+    Absent,
+    Searched(Box<Hosted>),
+    /// The hunt runs only the processes, for the reason in this clause.
+    LeftOut(String),
+}
+
+/// A hunt that names its own faults, programs or cluster is about those alone.
 ///
 /// # Errors
-/// When the definition or its suppressions can't be read.
-pub(crate) fn hosted(plan: &Plan, varies_nodes: bool) -> anyhow::Result<Option<Hosted>> {
+/// When the definition or its suppressions can't be read, or it has only a host, which can't obey the plan.
+pub(crate) fn hosted(plan: &Plan, varies_nodes: bool) -> anyhow::Result<HostUse> {
     let named = plan.target_as_named();
     if !partita_targets::is_definition(named) {
-        return Ok(None);
+        return Ok(HostUse::Absent);
     }
     let Some(host) = partita_targets::host(Path::new(named)).map_err(anyhow::Error::msg)? else {
-        return Ok(None);
+        return Ok(HostUse::Absent);
     };
     let nodes = (!varies_nodes).then_some(plan.nodes.len());
-    let is_plain =
-        plan.to_request().nemesis == [FAULTS] && plan.placement.is_local() && !plan.names_other_programs();
-    let fits = nodes <= Some(partita_simulator::Options::HOST_VOTERS_MAX);
-    match is_plain && fits {
-        true => Hosted::read(named, nodes, &plan.variables),
-        false if host.has_nodes => Ok(None),
-        false => anyhow::bail!(
-            "`{named}` has only a host, whose seeds draw their own faults on up to 5 voters: give only --nodes and --variable"
-        ),
+    let mut request = plan.shortest_request();
+    // These are a hunt's own defaults.
+    if request.nemesis == [FAULTS] {
+        request.nemesis = RunRequest::default().nemesis;
+    }
+    request
+        .time_limit_ms
+        .take_if(|it| *it == super::RUN_SECONDS * 1000);
+    let most = partita_simulator::Options::HOST_VOTERS_MAX;
+    let of_size = (nodes > Some(most)).then(|| format!("a simulation can't obey --nodes above {most}"));
+    let of_place = (!plan.placement.is_local()).then(|| "the nodes already run".to_owned());
+    match promises::obstacle(&host, &request.given(), request.consistency)
+        .or(of_size)
+        .or(of_place)
+    {
+        None => {
+            let mut hosted = Hosted::required(named, nodes, &plan.variables)?;
+            (hosted.max_outage_ms, hosted.consistency) = (request.max_outage_ms, request.consistency);
+            Ok(HostUse::Searched(Box::new(hosted)))
+        }
+        Some(why) if host.has_nodes => Ok(HostUse::LeftOut(why)),
+        Some(why) => anyhow::bail!("{why}: leave it out (docs/reference/ways.md)"),
     }
 }
 
@@ -97,12 +115,12 @@ impl Hunt {
     /// # Errors
     /// As [`hosted`].
     pub(crate) fn hosted(&mut self) -> anyhow::Result<Option<Hosted>> {
-        let hosted = hosted(&self.plan, self.dir.corpus.varied.contains("nodes"))?;
-        let named = self.plan.target_as_named();
-        self.session.leaves_host_out = hosted.is_none()
-            && partita_targets::is_definition(named)
-            && matches!(partita_targets::host(Path::new(named)), Ok(Some(_)));
-        Ok(hosted)
+        match hosted(&self.plan, self.dir.corpus.varied.contains("nodes"))? {
+            HostUse::Searched(hosted) => return Ok(Some(*hosted)),
+            HostUse::LeftOut(why) => self.session.without_host = Some(why),
+            HostUse::Absent => {}
+        }
+        Ok(None)
     }
 
     /// Searches the host for its share of the budget, beginning with the scenarios of earlier findings. Each new finding is stored at once,

@@ -269,7 +269,7 @@ impl<'a> HuntSummary<'a> {
             let all = counted((took + never) as u64, "kind");
             format!("; only {took} of {all} of faults took effect")
         });
-        let host = (self.session.leaves_host_out).then(|| "; the host was not simulated".into());
+        let host = (self.session.without_host.is_some()).then(|| "; the host was not simulated".into());
         faults.into_iter().chain(host).collect()
     }
 

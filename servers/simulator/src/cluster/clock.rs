@@ -5,7 +5,8 @@ use crate::event_queue::{TICK, Time};
 /// Decides when a node's ticks are due.
 ///
 /// Ticks may be late. If reads use leases, none is lost, and due ticks come before any other input: a leader that was
-/// paused must not consider its lease valid. Without leases, a paused node loses its ticks.
+/// paused must not consider its lease valid. The same holds for the ticks that the node of a host has missed in a pause. A built-in
+/// protocol without leases loses those.
 ///
 /// Ticks are the only time that a core knows. So a jump forward is many ticks at once, and a jump back is a while without
 /// any. The real replica uses the monotonic clock, which never jumps, but a virtual machine that is suspended or migrated
@@ -17,6 +18,8 @@ pub(crate) struct Clock {
     /// Whether a fault has set its speed.
     pub(crate) is_skewed: bool,
     keeps_time: bool,
+    /// Whether the ticks of a pause are still to be made up.
+    is_behind: bool,
     due: Time,
 }
 
@@ -27,6 +30,7 @@ impl Clock {
             drawn_percent: speed_percent,
             is_skewed: false,
             keeps_time,
+            is_behind: false,
             due: 0,
         }
     }
@@ -48,16 +52,22 @@ impl Clock {
 
     /// Whether due ticks come before any other input.
     pub(crate) fn keeps_time(&self) -> bool {
-        self.keeps_time
+        self.keeps_time || self.is_behind
+    }
+
+    /// The node resumes, and is to get all ticks that it has missed.
+    pub(crate) fn make_up_pause(&mut self) {
+        self.is_behind = true;
     }
 
     /// Consumes the next tick, if it is due.
     pub(crate) fn take(&mut self, now: Time) -> bool {
         let due = self.due <= now;
         if due {
-            let from = if self.keeps_time { self.due } else { now };
+            let from = if self.keeps_time() { self.due } else { now };
             self.due = from + self.tick_us();
         }
+        self.is_behind &= due;
         due
     }
 

@@ -22,6 +22,17 @@ pub(crate) enum Step<H: Host> {
     Own(H::Event),
 }
 
+/// What becomes of the unsynced writes of a node that ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Unsynced {
+    /// Only the process ends.
+    Kept,
+    /// The power is cut.
+    MayBeLost,
+    /// The power is cut in the middle of a write.
+    Torn,
+}
+
 /// The commands of a host. It reports the effects to its cluster, by [`Cluster::send`], [`Cluster::store`], [`Cluster::observe`] and
 /// [`Cluster::outcomes`].
 pub(crate) trait Host: Sized {
@@ -51,8 +62,8 @@ pub(crate) trait Host: Sized {
     /// A write has become durable. The host has its node told by [`Cluster::claim`].
     fn end_write(cluster: &mut Cluster<Self>, id: NodeId, write: WriteId);
 
-    /// Ends a running node, perhaps in the middle of a write. Returns how many writes were lost.
-    fn crash(cluster: &mut Cluster<Self>, id: NodeId, tears: bool) -> usize;
+    /// Ends a running node. Returns how many writes were lost.
+    fn crash(cluster: &mut Cluster<Self>, id: NodeId, unsynced: Unsynced) -> usize;
 
     /// Asks a running node to shut down.
     fn stop(_cluster: &mut Cluster<Self>, _id: NodeId) {}

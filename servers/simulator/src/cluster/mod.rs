@@ -6,15 +6,15 @@ mod network;
 mod node;
 mod node_step;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use partita_protocols::{NodeId, Random, RequestId, Role};
 use rand::{RngExt, SeedableRng};
 
 use self::clock::Clock;
-pub(crate) use self::host::{Host, Members, Step};
+pub(crate) use self::host::{Host, Members, Step, Unsynced};
 use self::network::Network;
-pub(crate) use self::node::{AtSync, Node};
+pub(crate) use self::node::Node;
 use crate::baseline_conditions::Conditions;
 use crate::event::{Event, NodeEvent, Outcome};
 use crate::event_queue::{MILLISECOND, Queue, Time};
@@ -54,7 +54,15 @@ pub(crate) struct Cluster<H: Host> {
     pub(crate) recorder: Recorder,
     /// How many messages were sent.
     pub(crate) messages: u64,
+    /// The highest term that has had a leader, and that leader.
     pub(crate) last_leadership: u64,
+    pub(crate) last_leader: Option<NodeId>,
+    /// The nodes for which a change of the members was asked.
+    pub(crate) changed_members: BTreeSet<NodeId>,
+    /// What the end of a process does to its writes, if no fault decides that.
+    pub(crate) at_exit: Unsynced,
+    /// Whether a node is killed if it has not shut down when its stop is over.
+    pub(crate) may_kill: bool,
     /// Whether any node has committed anything.
     pub(crate) has_committed: bool,
 }
@@ -96,6 +104,10 @@ impl<H: Host> Cluster<H> {
             recorder: Recorder::default(),
             messages: 0,
             last_leadership: 0,
+            last_leader: None,
+            changed_members: BTreeSet::new(),
+            at_exit: Unsynced::Kept,
+            may_kill: true,
             has_committed: false,
         }
     }
@@ -161,7 +173,7 @@ impl<H: Host> Cluster<H> {
         let Some(node) = self.nodes.get_mut(&id).filter(down) else {
             return Ok(());
         };
-        node.incarnation += 1;
+        (node.incarnation, node.has_shown_life) = (node.incarnation + 1, false);
         (node.is_up, node.is_stopped, node.status) = (true, false, None);
         self.recorder.note(self.now, Some(id), || EventKind::Started);
         node.clock
@@ -180,10 +192,13 @@ impl<H: Host> Cluster<H> {
         true
     }
 
-    /// Starts a node that is down or was asked to stop. One that has not shut down yet is killed first.
+    /// Starts a node that is down or was asked to stop. One that has not shut down yet is killed first, or else starts after its exit.
     pub(crate) fn restart(&mut self, id: NodeId) -> Result<(), Violation> {
-        if self.nodes.get(&id).is_some_and(|it| it.is_stopped) {
-            self.crash(id);
+        if let Some(node) = self.nodes.get_mut(&id).filter(|it| it.is_stopped) {
+            node.is_stopped = false;
+            if self.may_kill {
+                self.end(id, self.at_exit);
+            }
         }
         self.start(id)
     }
@@ -276,7 +291,7 @@ impl<H: Host> Cluster<H> {
 
     /// Kills a node and corrupts its disk, so that it can't restart.
     pub(crate) fn rot(&mut self, id: NodeId) {
-        self.crash(id);
+        self.end(id, Unsynced::MayBeLost);
         if let Some(node) = self.nodes.get_mut(&id) {
             node.has_corrupt_disk = true;
             self.counts.rotten += 1;
@@ -284,7 +299,7 @@ impl<H: Host> Cluster<H> {
     }
 
     /// Arms a fault for a running node's next sync, or disarms it. Returns whether one is armed now.
-    pub(crate) fn at_sync(&mut self, id: NodeId, what: Option<AtSync>) -> bool {
+    pub(crate) fn at_sync(&mut self, id: NodeId, what: Option<Unsynced>) -> bool {
         let Some(node) = self.nodes.get_mut(&id) else {
             return false;
         };
@@ -292,17 +307,12 @@ impl<H: Host> Cluster<H> {
         node.at_sync.is_some()
     }
 
-    /// Kills a node. Returns false if it was down.
-    pub(crate) fn crash(&mut self, id: NodeId) -> bool {
-        self.kill(id, false)
-    }
-
-    /// Kills a node, and perhaps `tears` its last write. Returns false if it was down.
-    fn kill(&mut self, id: NodeId, tears: bool) -> bool {
+    /// Ends a node at once. Returns false if it was down.
+    pub(crate) fn end(&mut self, id: NodeId, unsynced: Unsynced) -> bool {
         if !self.nodes.get(&id).is_some_and(|node| node.is_up) {
             return false;
         }
-        let writes_lost = H::crash(self, id, tears);
+        let writes_lost = H::crash(self, id, unsynced);
         if let Some(node) = self.nodes.get_mut(&id) {
             (node.is_up, node.backlog, node.at_sync) = (false, None, None);
         }
@@ -325,11 +335,13 @@ impl<H: Host> Cluster<H> {
 
     /// Resumes a paused node, which gets its whole backlog at once.
     pub(crate) fn resume(&mut self, id: NodeId) {
-        let backlog = self
-            .nodes
-            .get_mut(&id)
-            .and_then(|node| node.backlog.take())
-            .unwrap_or_default();
+        let Some(node) = self.nodes.get_mut(&id).filter(|it| it.backlog.is_some()) else {
+            return;
+        };
+        if self.conditions.makes_up_pauses {
+            node.clock.make_up_pause();
+        }
+        let backlog = node.backlog.take().unwrap_or_default();
         backlog.into_iter().for_each(|event| self.events.at(0, id, event));
     }
 }

@@ -2,18 +2,9 @@
 
 use partita_protocols::{Role, Status};
 
-use super::Host;
 use super::clock::Clock;
+use super::{Host, Unsynced};
 use crate::event::NodeEvent;
-
-/// What a fault does to a node during its next sync.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum AtSync {
-    /// The node crashes.
-    Crash,
-    /// The node crashes, and a write is torn.
-    Tear,
-}
 
 pub(crate) struct Node<H: Host> {
     /// What its host keeps of it.
@@ -27,8 +18,10 @@ pub(crate) struct Node<H: Host> {
     pub(crate) clock: Clock,
     /// The status after its last step.
     pub(crate) status: Option<Status>,
+    /// Whether it has given a status or sent a message since its start.
+    pub(crate) has_shown_life: bool,
     /// The fault that waits for its next sync.
-    pub(crate) at_sync: Option<AtSync>,
+    pub(crate) at_sync: Option<Unsynced>,
     pub(crate) has_slow_disk: bool,
     /// Whether a bit of its disk has rotted. It does not start then, because its promises are unknown.
     pub(crate) has_corrupt_disk: bool,
@@ -48,6 +41,7 @@ impl<H: Host> Node<H> {
             backlog: None,
             clock,
             status: None,
+            has_shown_life: false,
             at_sync: None,
             has_slow_disk: false,
             has_corrupt_disk: false,

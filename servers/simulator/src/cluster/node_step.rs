@@ -4,7 +4,6 @@ use partita_protocols::{NodeId, Role, Status, WriteId};
 use rand::RngExt;
 
 use super::network::Deliveries;
-use super::node::AtSync;
 use super::{Cluster, Purpose};
 use super::{Host, Step};
 use crate::event::NodeEvent;
@@ -52,9 +51,9 @@ impl<H: Host> Cluster<H> {
                 return Ok(());
             }
             NodeEvent::SyncCrash { incarnation } if incarnation == current => {
-                if let Some(what) = at_sync {
+                if let Some(unsynced) = at_sync {
                     self.counts.crashes_at_sync += 1;
-                    self.kill(id, what == AtSync::Tear);
+                    self.end(id, unsynced);
                 }
                 return Ok(());
             }
@@ -123,7 +122,7 @@ impl<H: Host> Cluster<H> {
             });
         }
         if status.role == Role::Leader && status.term > self.last_leadership {
-            self.last_leadership = status.term;
+            (self.last_leadership, self.last_leader) = (status.term, Some(id));
             self.counts.leaderships += 1;
         }
     }
@@ -169,13 +168,14 @@ impl<H: Host> Cluster<H> {
         if let Some(random) = self.local_random(Purpose::Write, id, id) {
             self.disk_random = random;
         }
+        let is_steady = self.conditions.has_steady_disks;
         let (Some(node), random) = (self.nodes.get(&id), &mut self.disk_random) else {
             return;
         };
         let delay = lasts.unwrap_or_else(|| {
             if node.has_slow_disk {
                 random.random_range(50 * MILLISECOND..400 * MILLISECOND)
-            } else if random.random_bool(0.01) {
+            } else if random.random_bool(0.01) && !is_steady {
                 random.random_range(20 * MILLISECOND..150 * MILLISECOND)
             } else {
                 random.random_range(MILLISECOND / 2..5 * MILLISECOND)

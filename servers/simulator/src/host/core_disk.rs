@@ -144,6 +144,15 @@ impl Disk {
         self.syncing = false;
         lost
     }
+
+    /// The end of a process, which loses no write. Returns their number, as [`Disk::crash`] does.
+    pub(crate) fn keep_all(&mut self) -> usize {
+        for (_, write) in std::mem::take(&mut self.unsynced) {
+            self.apply(write);
+        }
+        self.syncing = false;
+        0
+    }
 }
 
 #[cfg(test)]

@@ -11,7 +11,7 @@ use rand::{RngExt, SeedableRng};
 
 use super::core_disk::Disk;
 use crate::baseline_conditions::Conditions;
-use crate::cluster::{Cluster, Host, Members, Step};
+use crate::cluster::{Cluster, Host, Members, Step, Unsynced};
 use crate::event::{NodeEvent, Outcome, Request};
 use crate::event_queue::{MILLISECOND, Time};
 use crate::invariants::{self, Invariant, Observed};
@@ -170,15 +170,16 @@ impl<P: Protocol> Host for Cores<P> {
         cluster.sync(id);
     }
 
-    fn crash(cluster: &mut Cluster<Self>, id: NodeId, tears: bool) -> usize {
+    fn crash(cluster: &mut Cluster<Self>, id: NodeId, unsynced: Unsynced) -> usize {
         let Some(node) = cluster.nodes.get_mut(&id).map(|it| &mut it.hosted) else {
             return 0;
         };
         node.core = None;
         node.reads.clear();
-        match tears {
-            true => node.disk.tear(&mut cluster.disk_random),
-            false => node.disk.crash(&mut cluster.disk_random),
+        match unsynced {
+            Unsynced::Kept => node.disk.keep_all(),
+            Unsynced::MayBeLost => node.disk.crash(&mut cluster.disk_random),
+            Unsynced::Torn => node.disk.tear(&mut cluster.disk_random),
         }
     }
 

@@ -4,4 +4,6 @@
 mod core_disk;
 pub(crate) mod cores;
 pub(crate) mod effect;
+pub(crate) mod forgetting;
+pub(crate) mod node_log;
 pub(crate) mod piped;

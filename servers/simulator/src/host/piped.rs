@@ -11,7 +11,8 @@ use partita_protocols::{Administration, Decode as _, NodeId, RequestId, Status, 
 use rand::RngExt;
 
 use super::effect::{Answer, Effect, number};
-use crate::cluster::{Cluster, Host, Members, Purpose, Step};
+use super::node_log::{NodeLog, Seen};
+use crate::cluster::{Cluster, Host, Members, Purpose, Step, Unsynced};
 use crate::event::{Event, NodeEvent, Outcome, Request};
 use crate::event_queue::{MILLISECOND, TICK, Time};
 use crate::run_result::Violation;
@@ -60,7 +61,6 @@ pub enum CallOutcome {
 pub(crate) struct Piped<'a> {
     pipe: &'a mut dyn Pipe,
     optional_commands: &'a [String],
-    without_faults: &'a [String],
     has_ticks: bool,
     /// The line that begins the run, until it is sent.
     begin: String,
@@ -74,6 +74,9 @@ pub(crate) struct Piped<'a> {
     /// By request: the position of its call, or `None` if it is the operator's.
     open: BTreeMap<u64, Option<usize>>,
     pub(crate) calls: Vec<Call>,
+    pub(crate) node_log: NodeLog,
+    /// How many writes the nodes have begun.
+    pub(crate) writes: u64,
     pub(crate) trace: String,
     traced_at: Option<Time>,
     pub(crate) panicked: Option<NodeId>,
@@ -86,6 +89,11 @@ pub(crate) struct PipedNode {
     writes: BTreeMap<u64, bool>,
     /// The last messages that it has got.
     received: VecDeque<u64>,
+    /// Whether it was sent `stop`.
+    is_stopping: bool,
+    has_exited: bool,
+    /// Whether it has sent or answered since it last began a write. It may then have vouched for data that waits for the next.
+    has_spoken: bool,
 }
 
 /// A node has ended as designed.
@@ -95,13 +103,11 @@ impl<'a> Piped<'a> {
     pub(crate) fn new(
         pipe: &'a mut dyn Pipe,
         optional_commands: &'a [String],
-        without_faults: &'a [String],
         settings: &serde_json::Value,
     ) -> Piped<'a> {
         Piped {
             pipe,
             optional_commands,
-            without_faults,
             has_ticks: optional_commands.iter().any(|it| it == "tick"),
             begin: format!("begin {settings}\n"),
             commands: String::new(),
@@ -111,6 +117,8 @@ impl<'a> Piped<'a> {
             failure: None,
             open: BTreeMap::new(),
             calls: Vec::new(),
+            node_log: NodeLog::default(),
+            writes: 0,
             trace: String::new(),
             traced_at: None,
             panicked: None,
@@ -202,11 +210,11 @@ impl<'a> Host for Piped<'a> {
             _ => None,
         };
         command.is_none_or(|command| self.optional_commands.iter().any(|it| it == command))
-            && !self.without_faults.iter().any(|it| it == fault.family())
     }
 
     fn start(cluster: &mut Cluster<Self>, id: NodeId) -> Result<(), Violation> {
         (cluster.host).command(cluster.now, format_args!("start {}", number(&id)));
+        cluster.host.node_log.note(cluster.now, id, Seen::Start);
         Ok(())
     }
 
@@ -230,7 +238,7 @@ impl<'a> Host for Piped<'a> {
             }
             Step::Request(request) => host.request(now, id, request),
             Step::Own(Exited) => {
-                cluster.crash(id);
+                cluster.end(id, cluster.at_exit);
                 cluster.events.after(RESTART_DELAY, Event::Restart(id));
             }
         }
@@ -245,15 +253,19 @@ impl<'a> Host for Piped<'a> {
         cluster.claim(id, write);
     }
 
-    fn crash(cluster: &mut Cluster<Self>, id: NodeId, _: bool) -> usize {
+    fn crash(cluster: &mut Cluster<Self>, id: NodeId, unsynced: Unsynced) -> usize {
         // Only then are all of its writes known.
         cluster.host.failure = Self::flush(cluster).err();
+        if unsynced == Unsynced::Kept {
+            cluster.finish_writes(id);
+        }
         let random = cluster.local_random(Purpose::Crash, id, id);
         let (Some(node), Some(mut random)) = (cluster.nodes.get_mut(&id), random) else {
             return 0;
         };
         let writes = std::mem::take(&mut node.hosted).writes;
-        let kept = writes.iter().filter(|it| *it.1 || random.random());
+        cluster.host.node_log.end(cluster.now, id);
+        let kept = (writes.iter()).filter(|it| *it.1 || unsynced == Unsynced::Kept || random.random());
         let kept = Vec::from_iter(kept.map(|it| format!(" {}", it.0)));
         (cluster.host).command(
             cluster.now,
@@ -265,7 +277,10 @@ impl<'a> Host for Piped<'a> {
     }
 
     fn stop(cluster: &mut Cluster<Self>, id: NodeId) {
-        (cluster.host).command(cluster.now, format_args!("stop {}", number(&id)));
+        if let Some(node) = cluster.nodes.get_mut(&id).filter(|it| !it.hosted.is_stopping) {
+            node.hosted.is_stopping = true;
+            (cluster.host).command(cluster.now, format_args!("stop {}", number(&id)));
+        }
     }
 
     fn echo(cluster: &mut Cluster<Self>, id: NodeId) {
@@ -310,10 +325,17 @@ impl<'a> Host for Piped<'a> {
         }
         // Guided faults count steps, also those that change no status.
         for id in active {
-            if let Some(status) = cluster.nodes.get(&id).and_then(|it| it.status) {
+            let Some(node) = cluster.nodes.get_mut(&id) else {
+                continue;
+            };
+            node.has_shown_life = true;
+            if let Some(status) = node.status {
                 cluster.observe(id, status);
             }
         }
+        let running = cluster.nodes.iter().filter(|it| it.1.runs());
+        let has_written = running.map(|(&id, node)| (id, node.hosted.writes.is_empty()));
+        cluster.host.node_log.poll(now, has_written);
         effects.clear();
         cluster.host.effects = effects;
         match is_done {
@@ -324,6 +346,25 @@ impl<'a> Host for Piped<'a> {
 }
 
 impl Cluster<Piped<'_>> {
+    /// Lets a node that is about to be killed end its syncs, so that it begins the writes that wait behind them. A process would have written
+    /// those long ago. A node that has kept silent during its sync loses nothing that others rely on, and so is killed between two writes.
+    fn finish_writes(&mut self, id: NodeId) {
+        let node = self.nodes.get_mut(&id).map(|it| &mut it.hosted);
+        let Some(node) = node.filter(|it| it.has_spoken && !it.has_exited && !it.writes.is_empty()) else {
+            return;
+        };
+        for write in std::mem::take(&mut node.writes).into_keys() {
+            self.host.command(self.now, format_args!("stored {write}"));
+        }
+        self.host.failure = Piped::flush(self).err();
+    }
+
+    fn change(&mut self, id: NodeId, change: impl FnOnce(&mut PipedNode)) {
+        if let Some(node) = self.nodes.get_mut(&id) {
+            change(&mut node.hosted);
+        }
+    }
+
     /// Carries out an effect. Returns its node if that has sent or written. The error is what the line should have been.
     fn apply(&mut self, effect: Effect<'_>, line: &str) -> Result<Option<NodeId>, &'static str> {
         if let Effect::Send { from: node, .. }
@@ -336,6 +377,7 @@ impl Cluster<Piped<'_>> {
         }
         match effect {
             Effect::Send { from, to, id, text } => {
+                self.change(from, |it| it.has_spoken = true);
                 self.moments.see_message(from, to, self.now);
                 self.send(from, to, id, |_| shortened(text.to_owned()));
                 return Ok(Some(from));
@@ -345,6 +387,8 @@ impl Cluster<Piped<'_>> {
                 if writes.and_then(|it| it.insert(id, false)).is_some() {
                     return Err("a new ID for each write");
                 }
+                self.change(node, |it| it.has_spoken = false);
+                self.host.writes += 1;
                 self.store(node, WriteId(id), None);
                 return Ok(Some(node));
             }
@@ -368,6 +412,11 @@ impl Cluster<Piped<'_>> {
                 self.take_status(node, status, members);
             }
             Effect::Exit(node) => {
+                // Libraries also end a leader that has lost its vote, and a newcomer that reads members without itself.
+                if !self.nodes[&node].hosted.is_stopping && !self.changed_members.contains(&node) {
+                    self.host.node_log.note(self.now, node, Seen::Exit);
+                }
+                self.change(node, |it| it.has_exited = true);
                 let (incarnation, event) = (self.nodes[&node].incarnation, Exited);
                 self.events.at(0, node, NodeEvent::Own { incarnation, event });
             }
@@ -397,6 +446,8 @@ impl Cluster<Piped<'_>> {
         let earlier = std::mem::replace(&mut node.hosted.members, members);
         let is_reconfigured = !earlier.voters.is_empty() && earlier != node.hosted.members;
         let before = node.status;
+        node.has_shown_life = true;
+        self.host.node_log.see(self.now, id, status);
         self.moments.see_status(id, before, status, is_reconfigured);
         self.observe(id, status);
         if before.is_none_or(|it| it.applied != status.applied) {
@@ -417,6 +468,7 @@ impl Cluster<Piped<'_>> {
             self.outcomes.push((RequestId(request), outcome));
             return Ok(());
         };
+        self.change(self.host.calls[call].node, |it| it.has_spoken = true);
         let call = &mut self.host.calls[call];
         let (ended, outcome) = match answer {
             Answer::Ok(result) => {

@@ -74,7 +74,7 @@ pub(crate) fn speed_percent(random: &mut Random, drift_percent: u32) -> u32 {
 }
 
 /// A partition between the first `size` nodes and the rest.
-fn split(nodes: &[NodeId], size: usize, one_way: bool) -> Fault {
+pub(crate) fn split(nodes: &[NodeId], size: usize, one_way: bool) -> Fault {
     let (one, other) = nodes.split_at(size.min(nodes.len()));
     Fault::Partition {
         one: one.to_vec(),

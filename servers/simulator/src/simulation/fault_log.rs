@@ -35,6 +35,11 @@ pub enum Phase {
     Healed,
 }
 
+impl Phase {
+    /// The end of a request that its node has refused.
+    pub const REFUSED: Phase = Phase::Skipped("it was refused");
+}
+
 /// The phases so far, and the faults that have more to come.
 #[derive(Default)]
 pub(super) struct FaultLog {
@@ -64,7 +69,10 @@ impl FaultLog {
         let open = Open {
             number,
             fault: fault.clone(),
-            is_armed: matches!(fault, Fault::CrashAtSync(_) | Fault::TornWrite(_)),
+            is_armed: matches!(
+                fault,
+                Fault::KillAtSync(_) | Fault::CrashAtSync(_) | Fault::TornWrite(_)
+            ),
             up: up.collect(),
             roles: roles(fault, cluster),
         };
@@ -85,6 +93,15 @@ impl FaultLog {
             }
         };
         self.records.extend(record);
+    }
+
+    /// The node has refused the request that this fault was, so the fault has not taken effect after all.
+    pub(super) fn refuse(&mut self, number: usize) {
+        (self.records).retain(|it| it.number != number || it.phase != Phase::Healed);
+        let mut records = self.records.iter_mut();
+        if let Some(record) = records.rfind(|it| it.number == number && it.phase == Phase::Injected) {
+            record.phase = Phase::REFUSED;
+        }
     }
 
     /// Records what the last event has done to the open faults.
@@ -116,7 +133,12 @@ impl FaultLog {
 impl Open {
     fn is_in_effect<H: Host>(&self, cluster: &Cluster<H>, timetable: &Timetable) -> bool {
         match self.fault {
-            Fault::Crash(_) | Fault::CrashAtSync(_) | Fault::TornWrite(_) | Fault::Stop(_) => {
+            Fault::Kill(_)
+            | Fault::KillAtSync(_)
+            | Fault::Crash(_)
+            | Fault::CrashAtSync(_)
+            | Fault::TornWrite(_)
+            | Fault::Stop(_) => {
                 let has_not_restarted = |(id, incarnation): &(NodeId, u64)| {
                     cluster
                         .nodes

@@ -3,7 +3,7 @@
 use partita_protocols::{Administration, NodeId};
 
 use super::Simulation;
-use crate::cluster::{AtSync, Host};
+use crate::cluster::{Host, Unsynced};
 use crate::run_result::Violation;
 use crate::schedule::{Edge, Fault};
 use crate::trace::EventKind;
@@ -29,7 +29,12 @@ impl<H: Host> Simulation<H> {
         if let Some(log) = &mut self.fault_log {
             log.plan(number, &fault, &self.cluster);
         }
-        let begun = self.begin(fault);
+        self.last_fault = number;
+        let begun = self.begin(fault.clone());
+        if begun == Ok(None) && fault.changes_members() {
+            self.cluster.changed_members.extend(fault.nodes());
+            self.promises.note_change(&fault);
+        }
         let skipped = *begun.as_ref().unwrap_or(&None);
         if let Some(why) = skipped {
             self.note(None, || EventKind::FaultSkipped {
@@ -48,14 +53,21 @@ impl<H: Host> Simulation<H> {
         const DOWN: Option<&str> = Some("it is down");
         let unless = |took: bool, why| if took { None } else { why };
         let share = |percent: u8| f64::from(percent.min(100)) / 100.0;
+        let unsynced = match fault {
+            Fault::Kill(_) | Fault::KillAtSync(_) => Unsynced::Kept,
+            Fault::TornWrite(_) => Unsynced::Torn,
+            _ => Unsynced::MayBeLost,
+        };
         Ok(match fault {
             _ if !self.cluster.host.allows(&fault) => Some("these nodes can't take it"),
-            Fault::Crash(nodes) => {
-                let crashed = nodes.into_iter().filter(|&node| self.cluster.crash(node)).count();
-                unless(crashed > 0, DOWN)
+            _ if self.promises.rule_out(&fault, &self.cluster) => Some("the definition rules it out"),
+            Fault::Kill(nodes) | Fault::Crash(nodes) => {
+                let ended = nodes.into_iter().filter(|&node| self.cluster.end(node, unsynced));
+                unless(ended.count() > 0, DOWN)
             }
-            Fault::CrashAtSync(node) => unless(self.cluster.at_sync(node, Some(AtSync::Crash)), DOWN),
-            Fault::TornWrite(node) => unless(self.cluster.at_sync(node, Some(AtSync::Tear)), DOWN),
+            Fault::KillAtSync(node) | Fault::CrashAtSync(node) | Fault::TornWrite(node) => {
+                unless(self.cluster.at_sync(node, Some(unsynced)), DOWN)
+            }
             Fault::Pause(node) => unless(self.cluster.pause(node), Some("it is down or paused already")),
             Fault::Partition { one, other, one_way } => {
                 self.cluster.counts.partitions += 1;
@@ -141,12 +153,12 @@ impl<H: Host> Simulation<H> {
     fn end(&mut self, fault: Fault) -> Result<(), Violation> {
         let usual = self.cluster.network.usual;
         match fault {
-            Fault::Crash(nodes) => {
+            Fault::Kill(nodes) | Fault::Crash(nodes) => {
                 for node in nodes {
                     self.cluster.start(node)?;
                 }
             }
-            Fault::CrashAtSync(node) | Fault::TornWrite(node) => {
+            Fault::KillAtSync(node) | Fault::CrashAtSync(node) | Fault::TornWrite(node) => {
                 self.cluster.at_sync(node, None);
                 self.cluster.start(node)?;
             }
@@ -216,20 +228,26 @@ impl<H: Host> Simulation<H> {
         self.cluster.start(node)
     }
 
-    /// Heals all faults. Membership changes stay.
-    pub(crate) fn heal(&mut self) -> Result<(), Violation> {
+    /// Heals all faults but those of the nodes that stay `away`. Membership changes stay.
+    pub(super) fn heal(&mut self, away: &[NodeId]) -> Result<(), Violation> {
         self.calm_from = Some((self.clients.writes, self.clients.reads));
         self.timetable.end();
         self.cluster.fingerprint.text("healed");
-        self.note(None, || EventKind::Healed);
+        if away.is_empty() {
+            self.note(None, || EventKind::Healed);
+        }
         self.cluster.network.heal();
         self.cluster.release_messages();
         (self.cluster.guided_faults, self.tactic, self.rests) = (None, None, 0);
         self.cluster.healed_at = Some(self.cluster.now);
+        (self.cluster.counts.calm_writes, self.cluster.counts.calm_reads) = (0, 0);
         self.cluster.resume_clocks();
         for node in self.cluster.names() {
-            self.cluster.resume(node);
             self.cluster.at_sync(node, None);
+            if away.contains(&node) {
+                continue;
+            }
+            self.cluster.resume(node);
             self.cluster.set_slow(node, false);
             // The skew of a built-in protocol's clock is within what its leases allow, and stays.
             if self.recovery.is_some() {

@@ -1,11 +1,13 @@
 //! The simulation loop, which connects the cluster, the clients, the operator and the faults.
 
+mod bare_majority;
 mod clients;
 mod fault_log;
 mod inject;
 mod of_host;
 mod of_protocol;
 mod operator;
+mod promises;
 mod recovery;
 mod request_delivery;
 
@@ -18,6 +20,8 @@ pub use self::of_host::{HostRun, HostSettings, simulate_host};
 pub(crate) use self::of_protocol::simulate_with_faults;
 pub use self::of_protocol::{simulate, simulate_with};
 use self::operator::Operator;
+use self::promises::Promises;
+pub use self::promises::is_ruled_out;
 use self::recovery::{Next, Recovery};
 use self::request_delivery::Requester;
 use crate::baseline_conditions::Conditions;
@@ -87,6 +91,13 @@ struct Simulation<H: Host> {
     /// Only in some runs of a user's host, until the faults are healed.
     tactic: Option<TacticFaults>,
     timetable: Timetable,
+    /// The number of the fault that has begun last.
+    last_fault: usize,
+    /// The number of the fault that keeps nodes out of the bare majority. The recovery makes it, so it is no part of the schedule.
+    recovery_fault: Option<usize>,
+    promises: Promises,
+    /// Whether a crash that is drawn is a power cut, and not only a kill.
+    cuts_power: bool,
     /// Only in a traced run, and for a user's host.
     fault_log: Option<FaultLog>,
     operator: Operator,
@@ -140,6 +151,10 @@ impl<H: Host> Simulation<H> {
             faults: None,
             tactic: None,
             timetable,
+            last_fault: 0,
+            recovery_fault: None,
+            promises: Promises::default(),
+            cuts_power: true,
             fault_log: overrides.traced.then(FaultLog::default),
             operator: Operator::new(stream(seed, 7), options.nodes, options.spares),
             founders,
@@ -185,6 +200,7 @@ impl<H: Host> Simulation<H> {
             trace: cluster.fingerprint.value(),
         };
         let (events, message_kinds) = cluster.recorder.finish();
+        (self.timetable.schedule.0).truncate(self.recovery_fault.unwrap_or(usize::MAX));
         let recorded = Recorded {
             report,
             schedule: self.timetable.schedule,
@@ -238,6 +254,7 @@ impl<H: Host> Simulation<H> {
                     .transpose()?
                 {
                     Some(Next::End) => return Ok(()),
+                    Some(Next::HealAll) => self.heal(&[])?,
                     Some(Next::AppendAt(leader)) => self.append_alone(leader),
                     Some(Next::GoOn) | None => {}
                 }
@@ -339,7 +356,7 @@ impl<H: Host> Simulation<H> {
                 self.cluster.start(node)?;
             }
             Event::Healed => {
-                self.heal()?;
+                self.begin_recovery()?;
                 // Turns fix only the requests among the faults. A recovery needs its own.
                 if self.recovery.is_some() && self.script.take().is_some() {
                     for client in self.clients.idle() {
@@ -365,10 +382,16 @@ impl<H: Host> Simulation<H> {
         }
     }
 
-    /// Schedules those of these faults that the host's nodes can take.
-    fn schedule(&mut self, mut entries: Vec<Entry>) {
-        entries.retain(|it| self.cluster.host.allows(&it.fault));
-        self.timetable.extend(entries);
+    /// Schedules those of these faults that the host's nodes can take, and have promised to survive.
+    fn schedule(&mut self, entries: Vec<Entry>) {
+        for mut entry in entries {
+            if !self.cuts_power {
+                entry.fault = entry.fault.keeping_writes();
+            }
+            if self.cluster.host.allows(&entry.fault) && !self.promises.always_rule_out(&entry.fault) {
+                self.timetable.push(entry);
+            }
+        }
     }
 
     /// Draws faults if there is a new leader.

@@ -1,32 +1,41 @@
 //! Simulates the nodes of a user's host. The run only records, and the caller judges its calls and its trace.
 
-use std::collections::BTreeMap;
-
 use partita_protocols::NodeId;
 use rand::RngExt;
 
 use super::fault_log::FaultLog;
+use super::promises::Promises;
 use super::recovery::Recovery;
 use super::{FaultRecord, Overrides, Recorded, Simulation};
 use crate::baseline_conditions::{Conditions, Stress};
+use crate::cluster::Unsynced;
 use crate::event_queue::MILLISECOND;
+use crate::host::node_log::NodeEntry;
 use crate::host::piped::{Call, Pipe, Piped};
+use crate::host_scenario::HostScenario;
 use crate::load::{Load, UniqueAppends};
 use crate::options::Options;
 use crate::random_faults::{GuidedFaults, TacticFaults, stream, unreliable_network};
+use crate::schedule::Fault;
 
 /// The share of runs whose faults follow a tactic. In the others, any fault may follow any step.
 const WITH_TACTIC: f64 = 0.4;
+/// The share of runs whose crashes are power cuts. The others have kills, so that a known bug under power cuts hides none that needs less.
+const WITH_POWER_CUTS: f64 = 0.8;
 
 /// What a run of a host needs beside its [`Options`].
 #[derive(Clone, Copy, Debug)]
 pub struct HostSettings<'a> {
     /// The optional commands that the host understands.
     pub commands: &'a [String],
-    /// The value of each variable of the definition.
-    pub variables: &'a BTreeMap<String, String>,
-    /// The [families](crate::schedule::Fault::family) of the faults that the nodes need not survive.
+    /// The variables, and the rules of the run.
+    pub scenario: &'a HostScenario,
+    /// The faults that the nodes need not survive, as in a definition.
     pub without_faults: &'a [String],
+    /// The fewest voters with which the nodes keep their promises.
+    pub least_voters: usize,
+    /// The longest outage that they have promised, in simulated milliseconds.
+    pub max_outage_ms: Option<u64>,
     /// How long each step of the recovery may take, in simulated milliseconds.
     pub recovery_limit_ms: u64,
 }
@@ -40,6 +49,14 @@ pub struct HostRun {
     pub faults: Vec<FaultRecord>,
     /// The appends and reads that have reached a node, in the order of their beginnings.
     pub calls: Vec<Call>,
+    /// The starts, statuses and exits of the nodes, in the order of time.
+    pub nodes: Vec<NodeEntry>,
+    /// How many writes the nodes have begun.
+    pub writes: u64,
+    /// The bare majority with which the recovery has begun; empty if it had none.
+    pub majority: Vec<NodeId>,
+    /// When the other nodes returned, in simulated microseconds.
+    pub returned_us: Option<u64>,
     /// The nodes' trace of consensus, with a line for each new time.
     pub trace: String,
     /// The node that the host has blamed for its end.
@@ -58,16 +75,21 @@ pub fn simulate_host(
         election_ticks: 10,
         loss_percent: 0,
     });
-    let (conditions, election) = (Conditions::for_host(stress, options.clients), stress.election());
+    let (scenario, election) = (settings.scenario, stress.election());
+    let conditions = Conditions {
+        makes_up_pauses: !scenario.lossy,
+        has_steady_disks: scenario.steady_disks,
+        ..Conditions::for_host(stress, options.clients)
+    };
     let begin = serde_json::json!({
         "seed": stream(seed, 3).random::<u64>() >> 11,
         "voters": options.nodes,
         "election": conditions.election_ticks,
         "heartbeat": conditions.heartbeat_ticks,
         "logs": overrides.traced,
-        "variables": settings.variables,
+        "variables": scenario.variables,
     });
-    let host = Piped::new(pipe, settings.commands, settings.without_faults, &begin);
+    let host = Piped::new(pipe, settings.commands, &begin);
     let draws_faults = overrides.schedule.is_none();
     let overrides = Overrides {
         independent_turns: true,
@@ -78,7 +100,20 @@ pub fn simulate_host(
     let faulty = options.faulty_ms * MILLISECOND;
     (simulation.script.iter_mut()).for_each(|turns| turns.retain(|it| it.at_us < faulty));
     simulation.fault_log = Some(FaultLog::default());
-    simulation.recovery = Some(Recovery::new(settings.recovery_limit_ms * MILLISECOND));
+    let (limit, max_outage) = (settings.recovery_limit_ms, settings.max_outage_ms);
+    simulation.recovery = Some(Recovery::new(
+        limit * MILLISECOND,
+        scenario.bare_majority,
+        max_outage.map(|it| it * MILLISECOND),
+    ));
+    let promises = Promises::new(settings.without_faults, settings.least_voters);
+    simulation.cluster.may_kill = scenario.lossy || !promises.always_rule_out(&Fault::Kill(Vec::new()));
+    simulation.cuts_power =
+        stream(seed, 12).random_bool(WITH_POWER_CUTS) && !promises.always_rule_out(&Fault::Crash(Vec::new()));
+    simulation.promises = promises;
+    if scenario.lossy {
+        simulation.cluster.at_exit = Unsynced::MayBeLost;
+    }
     simulation.cluster.moments.watch(election);
     if draws_faults {
         let mut random = stream(seed, 11);
@@ -89,11 +124,19 @@ pub fn simulate_host(
         simulation.tactic = has_tactic.then(|| TacticFaults::new(random, election));
     }
     let ended = simulation.run(options);
+    let recovery = simulation.recovery.take();
+    let (majority, returned_us) = recovery
+        .map(|it| (it.majority, it.returned_at))
+        .unwrap_or_default();
     let (recorded, faults, _, host) = simulation.finish(ended);
     HostRun {
         recorded,
         faults,
         calls: host.calls,
+        nodes: host.node_log.entries,
+        writes: host.writes,
+        majority,
+        returned_us,
         trace: host.trace,
         panicked: host.panicked,
     }

@@ -1,5 +1,5 @@
-//! What the nodes of a user's host must achieve once the faults are healed: catch up while the clients rest, serve, answer a lone append,
-//! catch up again, and answer a final read.
+//! What the nodes of a user's host must achieve after the faults. First a [bare majority](super::bare_majority) must serve. Then all nodes
+//! return, and must catch up while the clients rest, serve, answer a lone append, catch up again, and answer a final read.
 //!
 //! Any further write would hide a leader that leaves a follower behind, or that waits for a batch to fill.
 
@@ -21,6 +21,7 @@ const FLOOD_STEPS_EACH_MILLISECOND: u64 = 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Faults,
+    BareMajority,
     FirstRest,
     Service,
     /// Until the request is answered, or its node no longer leads that term.
@@ -37,6 +38,8 @@ enum Stage {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Next {
     GoOn,
+    /// Let the nodes outside the bare majority return.
+    HealAll,
     /// Send this node an append, and tell [`Recovery::note_lone_append`].
     AppendAt(NodeId),
     End,
@@ -46,6 +49,14 @@ pub(super) enum Next {
 pub(super) struct Recovery {
     /// How long each stage may take.
     limit: Time,
+    /// Whether it is to begin with a bare majority.
+    pub(super) wants_bare_majority: bool,
+    /// The nodes of that majority, once they are chosen.
+    pub(super) majority: Vec<NodeId>,
+    /// When the others returned.
+    pub(super) returned_at: Option<Time>,
+    /// The longest outage that the nodes have promised. A longer one of the bare majority breaks that promise, which the caller judges.
+    max_outage: Option<Time>,
     stage: Stage,
     since: Time,
     /// The steps of all nodes before the stage.
@@ -56,9 +67,13 @@ pub(super) struct Recovery {
 }
 
 impl Recovery {
-    pub(super) fn new(limit: Time) -> Recovery {
+    pub(super) fn new(limit: Time, wants_bare_majority: bool, max_outage: Option<Time>) -> Recovery {
         Recovery {
             limit,
+            wants_bare_majority,
+            majority: Vec::new(),
+            returned_at: None,
+            max_outage,
             stage: Stage::Faults,
             since: 0,
             earlier_steps: 0,
@@ -69,17 +84,34 @@ impl Recovery {
 
     /// Whether clients must not send now.
     pub(super) fn rests(&self, now: Time) -> bool {
-        !matches!(self.stage, Stage::Faults | Stage::Service | Stage::FinalRead) || now < self.next_request
+        matches!(
+            self.stage,
+            Stage::FirstRest | Stage::LoneAppend { .. } | Stage::LastRest
+        ) || now < self.next_request
     }
 
-    /// Whether clients must ask the latest leader. A removed one may serve stale reads for good.
-    pub(super) fn is_final(&self) -> bool {
-        self.stage == Stage::FinalRead
+    /// The node that must get this request, if its client has no choice.
+    pub(super) fn node_to_ask<H: Host>(&self, cluster: &Cluster<H>, request: RequestId) -> Option<NodeId> {
+        let leader = || self.leaders(cluster).max_by_key(|it| it.1).map(|it| it.0);
+        match self.stage {
+            Stage::BareMajority => leader().or(Some(self.majority[request.0 as usize % self.majority.len()])),
+            // A removed leader may serve stale reads for good.
+            Stage::FinalRead => leader(),
+            _ => None,
+        }
+    }
+
+    /// The leaders among the nodes that must serve in this stage.
+    fn leaders<H: Host>(&self, cluster: &Cluster<H>) -> impl Iterator<Item = (NodeId, u64)> {
+        (cluster.leaders()).filter(|it| self.stage != Stage::BareMajority || self.majority.contains(&it.0))
     }
 
     pub(super) fn note_request(&mut self, now: Time) {
         if self.stage != Stage::Faults {
-            self.next_request = now + (now - self.since) / BACKOFF_ONE_IN;
+            // Only requests that keep coming prove an outage.
+            let longest = self.max_outage.filter(|_| self.stage == Stage::BareMajority);
+            self.next_request =
+                now + (now - self.since).min(longest.map_or(Time::MAX, |it| it / 2)) / BACKOFF_ONE_IN;
         }
     }
 
@@ -99,7 +131,12 @@ impl Recovery {
     pub(super) fn advance<H: Host>(&mut self, cluster: &Cluster<H>) -> Result<Next, Violation> {
         let stage = self.stage;
         self.stage = match stage {
+            Stage::Faults if !self.majority.is_empty() => Stage::BareMajority,
             Stage::Faults if cluster.healed_at.is_some() => Stage::FirstRest,
+            Stage::BareMajority if self.is_promise_broken(cluster) || self.has_served(cluster)? => {
+                self.returned_at = Some(cluster.now);
+                Stage::FirstRest
+            }
             Stage::FirstRest if self.has_rested(cluster)? => Stage::Service,
             Stage::Service if self.has_served(cluster)? => match cluster.leaders().max_by_key(|it| it.1) {
                 Some(leader) => Stage::LoneAppend {
@@ -135,8 +172,15 @@ impl Recovery {
         (self.since, self.earlier_steps, self.due_position) = (cluster.now, cluster.counts.steps, 0);
         Ok(match self.stage {
             Stage::LoneAppend { leader, .. } => Next::AppendAt(leader.0),
+            _ if stage == Stage::BareMajority => Next::HealAll,
             _ => Next::GoOn,
         })
+    }
+
+    /// Whether the bare majority has been asked in vain for long enough to prove that. Outages are judged only among constant members.
+    fn is_promise_broken<H: Host>(&self, cluster: &Cluster<H>) -> bool {
+        let promised = self.max_outage.filter(|_| cluster.changed_members.is_empty());
+        promised.is_some_and(|it| cluster.now - self.since >= 2 * it && cluster.counts.calm_writes == 0)
     }
 
     fn check_traffic<H: Host>(&self, cluster: &Cluster<H>) -> Result<(), Violation> {
@@ -168,15 +212,16 @@ impl Recovery {
     }
 
     fn unserved<H: Host>(&self, lacking: &str, cluster: &Cluster<H>) -> Violation {
-        let leaders = Vec::from_iter(cluster.leaders().map(|it| it.0.to_string()));
+        let leaders = Vec::from_iter(self.leaders(cluster).map(|it| it.0.to_string()));
         let leads = match &leaders[..] {
+            [] if self.stage == Stage::BareMajority => "none of them leads".to_owned(),
             [] => "no node leads".to_owned(),
             [leader] => format!("{leader} leads"),
             _ => format!("{} lead", leaders.join(" and ")),
         };
         let what = format!("{lacking} succeeded in {}, and {leads}", self.limit_in_words());
-        match cluster.leader() {
-            Some(leader) => Violation::new(Violation::PROGRESS, Some(leader), what),
+        match self.leaders(cluster).max_by_key(|it| it.1) {
+            Some((leader, _)) => Violation::new(Violation::PROGRESS, Some(leader), what),
             None => Violation::new(Violation::LEADERSHIP, None, what),
         }
     }
@@ -184,6 +229,16 @@ impl Recovery {
     /// Whether all members have the leader's position, or nothing says that they should.
     fn has_rested<H: Host>(&mut self, cluster: &Cluster<H>) -> Result<bool, Violation> {
         let waited = cluster.now - self.since;
+        if let Some(node) = lost_member(cluster) {
+            if waited < self.limit {
+                return Ok(false);
+            }
+            let what = format!(
+                "{node} has given no status and sent nothing in the {} since all nodes were started",
+                self.limit_in_words()
+            );
+            return Err(Violation::new(Violation::COMING_BACK, Some(node), what));
+        }
         let position = |id: NodeId| Some(cluster.nodes.get(&id)?.present_status()?.applied);
         let Some(leaders) = cluster.leader().and_then(position) else {
             // It may take a request to cause an election.
@@ -210,4 +265,21 @@ impl Recovery {
     fn limit_in_words(&self) -> String {
         format!("{} s", (self.limit / MILLISECOND) as f64 / 1e3)
     }
+}
+
+/// A member that has shown no sign of life since its start, although other nodes give statuses. The members are the leader's, and
+/// the nodes that no change has concerned.
+fn lost_member<H: Host>(cluster: &Cluster<H>) -> Option<NodeId> {
+    let mut silent = cluster
+        .nodes
+        .iter()
+        .filter(|it| it.1.is_up && !it.1.has_shown_life)
+        .peekable();
+    silent.peek()?;
+    cluster.nodes.values().find(|it| it.status.is_some())?;
+    let members = cluster.members();
+    let is_member = |id: &NodeId| {
+        members.voters.contains(id) || members.learners.contains(id) || !cluster.changed_members.contains(id)
+    };
+    silent.map(|it| *it.0).find(is_member)
 }

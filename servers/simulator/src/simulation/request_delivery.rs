@@ -4,7 +4,6 @@ use partita_protocols::{Administration, NodeId, Proposal, RequestId};
 
 use super::Simulation;
 use super::clients::Timeout;
-use super::recovery::Recovery;
 use crate::cluster::Host;
 use crate::event::{Event, NodeEvent, Outcome, Request};
 use crate::event_queue::{MILLISECOND, Time};
@@ -25,7 +24,8 @@ const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Requester {
     Client(usize),
-    Operator,
+    /// With the number of the fault in the schedule.
+    Operator(usize),
 }
 
 impl<H: Host> Simulation<H> {
@@ -51,8 +51,7 @@ impl<H: Host> Simulation<H> {
         let leaders = || self.cluster.leaders().map(|it| it.0).collect();
         self.clients.find_leader(client, leaders);
         let request = self.new_request(Requester::Client(client));
-        let is_final = self.recovery.as_ref().is_some_and(Recovery::is_final);
-        let given = is_final.then(|| self.cluster.leader()).flatten();
+        let given = (self.recovery.as_ref()).and_then(|it| it.node_to_ask(&self.cluster, request));
         let Some((node, asked)) = self.clients.next(client, request, given, now) else {
             self.after(IDLE, Event::ClientNext(client));
             return;
@@ -133,7 +132,7 @@ impl<H: Host> Simulation<H> {
         let Some(leader) = self.cluster.leader() else {
             return Some(NO_LEADER);
         };
-        let request = self.new_request(Requester::Operator);
+        let request = self.new_request(Requester::Operator(self.last_fault));
         if !is_voter {
             let what = Administration::AddMember(node);
             self.operator.ask(request, what, &mut self.cluster.counts);
@@ -151,7 +150,7 @@ impl<H: Host> Simulation<H> {
     }
 
     pub(crate) fn administer(&mut self, node: NodeId, what: Administration) {
-        let request = self.new_request(Requester::Operator);
+        let request = self.new_request(Requester::Operator(self.last_fault));
         self.operator.ask(request, what, &mut self.cluster.counts);
         self.send_as_operator(node, request, Request::Administer { request, what });
     }
@@ -200,7 +199,11 @@ impl<H: Host> Simulation<H> {
                     },
                 );
             }
-            Some(Requester::Operator) => {
+            Some(&Requester::Operator(fault)) => {
+                let is_refused = outcome == Outcome::Rejected && self.recovery.is_some();
+                if let Some(log) = self.fault_log.as_mut().filter(|_| is_refused) {
+                    log.refuse(fault);
+                }
                 let counts = &mut self.cluster.counts;
                 // Only the library of a host can know when a removed node is no longer needed, so such a node keeps running.
                 let removed = self.operator.settle(request, &outcome, counts);

@@ -7,6 +7,9 @@ use std::time::Duration;
 use partita_history::duration;
 use partita_target::Variable;
 
+use crate::definition::keys;
+use crate::ways::Setting;
+
 /// The program that holds all nodes of a definition in a simulation, and what the definition promises of them.
 #[derive(Clone, Debug)]
 pub struct Host {
@@ -20,12 +23,32 @@ pub struct Host {
     pub folder: PathBuf,
     /// The variables of the definition.
     pub variables: Vec<Variable>,
+    /// The keys that the definition has.
+    pub keys: Vec<Setting>,
+    /// `[run] nodes`.
+    pub nodes: Option<usize>,
     /// `[cluster] least_nodes`.
     pub least_nodes: Option<usize>,
     /// Its own `recovery_limit`, or else that of `[cluster]`.
     pub recovery_limit: Option<Duration>,
     /// `[run] without_faults`.
     pub without_faults: Vec<String>,
+    /// `[run] consistency`.
+    pub consistency: Option<String>,
+    /// `[run] max_outage`.
+    pub max_outage: Option<Duration>,
+    /// Whether that also holds for the reads and for the writes of each key.
+    pub max_outage_per_key: bool,
+    /// `[run] stable_leader`.
+    pub has_stable_leader: bool,
+    /// `[status] fixed_leader`.
+    pub has_fixed_leader: bool,
+    /// `[status] one_leader_a_term`, which holds by default, since each status of a host has a term.
+    pub has_one_leader_a_term: bool,
+    /// `[status] monotonic`.
+    pub has_monotonic_status: bool,
+    /// `[status] durable_term`.
+    pub durable_term: Option<bool>,
     /// Whether `[node]` promises a trace.
     pub writes_trace: bool,
     /// Whether the definition also has real nodes.
@@ -51,6 +74,10 @@ pub(crate) fn read(path: &Path, text: &str, variant: Option<&str>) -> Result<Opt
     let limit = (host.recovery_limit.clone()).or(tables.cluster.recovery_limit.clone());
     let name = source.name(&tables)?;
     let folder = source.folder(&tables).display().to_string();
+    let (run, status) = (
+        source.run_defaults(&tables, Path::new(""))?,
+        tables.status.as_ref().map(|it| it.get_ref()),
+    );
     Ok(Some(Host {
         copy: source.copy(&tables, &name, &folder, variants.chosen.clone()),
         name: variants
@@ -59,11 +86,21 @@ pub(crate) fn read(path: &Path, text: &str, variant: Option<&str>) -> Result<Opt
         command: command.iter().map(|it| it.fill(|_, _| "".into())).collect(),
         folder: source.folder(&tables),
         variables,
+        keys: Vec::from_iter(keys().into_iter().filter(|it| tables.written.contains(&it.name))),
+        nodes: source.positive(tables.run.nodes.as_ref())?.map(usize::from),
         least_nodes: source
             .positive(tables.cluster.least_nodes.as_ref())?
             .map(usize::from),
         recovery_limit: source.optional(&limit, duration)?,
         without_faults: tables.run.without_faults.clone(),
+        consistency: tables.run.consistency.clone(),
+        max_outage: run.max_outage,
+        max_outage_per_key: !run.blocks_keys,
+        has_stable_leader: tables.run.stable_leader,
+        has_fixed_leader: status.is_some_and(|it| it.fixed_leader),
+        has_one_leader_a_term: status.and_then(|it| it.one_leader_a_term).unwrap_or(true),
+        has_monotonic_status: status.is_some_and(|it| it.monotonic),
+        durable_term: status.and_then(|it| it.durable_term),
         writes_trace: tables.node.trace,
         has_nodes: !tables.is_only_hosted(),
     }))

@@ -94,7 +94,7 @@ fn the_reason_of_a_pass_says_if_most_faults_or_the_host_were_left_out() {
     let corpus = three_runs();
     let mut summary = ended(&corpus);
     assert_eq!(summary.reason(), "nothing was violated in 3 runs (40 s)");
-    (summary.never_took, summary.session.leaves_host_out) = (vec!["pause", "delay"], true);
+    (summary.never_took, summary.session.without_host) = (vec!["pause", "delay"], Some("it is off".into()));
     assert_eq!(
         (summary.verdict(), &*summary.reason()),
         (

@@ -1,0 +1,29 @@
+//! The part of a scenario that only a user's host has.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// What a [`Scenario`](crate::Scenario) says of a user's host.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HostScenario {
+    /// The path of its definition, with the variant after a colon.
+    pub definition: String,
+    /// The value of each variable of that definition.
+    pub variables: BTreeMap<String, String>,
+    /// The promised longest outage in milliseconds, if an option has replaced that of the definition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub max_outage_ms: Option<u64>,
+    /// The promised level of consistency, if an option has replaced that of the definition.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub consistency: Option<String>,
+    /// Whether the recovery begins with a bare majority that lacks the last leader.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub bare_majority: bool,
+    /// Whether a write is slow only under a fault. Otherwise one in a hundred outlasts an election.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub steady_disks: bool,
+    /// Whether a paused node loses its ticks, and a node that exits may lose its pending writes, as in version 1.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lossy: bool,
+}
