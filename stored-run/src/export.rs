@@ -115,9 +115,11 @@ impl Copier {
         let own = secrets.filter(|_| is_run && !is_in_run);
         let own = own.map(|outer| outer.with(secrets::within(from).iter().cloned()));
         let (secrets, is_in_run) = (own.as_ref().or(secrets), is_in_run || is_run);
-        let unmasked = is_run
-            .then(|| secrets::unmasked_variables(from))
-            .unwrap_or_default();
+        let unmasked = if is_run {
+            secrets::unmasked_variables(from)
+        } else {
+            Vec::new()
+        };
         for (kind, entry) in entries {
             let (from, to) = (entry.path(), to.join(entry.file_name()));
             if kind.is_dir() && !unmasked.is_empty() && !looks_like_run(&from) {
@@ -258,6 +260,21 @@ mod tests {
             [read("runs/b/plan.toml"), read("runs/a/secrets.jsonl")],
             [None, None]
         );
+    }
+
+    #[test]
+    fn a_further_run_has_secrets_of_its_own() {
+        let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let run = run_in(from.path());
+        let control = run_in(&run.join("control"));
+        let record = r#"{"secret":"Made3Up"}
+            {"place":{"file":"nodes/n1/data/state","start":8,"length":7}}"#;
+        RunFile::Secrets.write(&control, record).unwrap();
+        let state = control.join("nodes/n1/data/state");
+        fs::write(&state, "Made3Up Made4Up").unwrap();
+        assert!(export(&run, to.path()).unwrap().is_empty());
+        let copy = to.path().join(state.strip_prefix(&run).unwrap());
+        assert_eq!(fs::read_to_string(copy).unwrap(), "******* *******");
     }
 
     #[test]

@@ -22,10 +22,10 @@ client.login = [{ post = "/login", save = { visit = "/id" } }]
 register.read = { get = "/{key}", null = 404 }
 register.write = { put = "/{key}", body = "{value}" }
 "#;
-/// Every tenth read fails with three secrets, of which the last is where a quote is cut.
+/// Every tenth write fails with three secrets, of which the last is where a quote is cut.
 const SERVER: &str = r#"
 import http.server, itertools, os, sys
-values, issued, reads = {}, {}, itertools.count()
+values, issued, writes = {}, {}, itertools.count()
 class Handler(http.server.BaseHTTPRequestHandler):
     def answer(self, status, body=b""):
         self.send_response(status)
@@ -37,12 +37,12 @@ class Handler(http.server.BaseHTTPRequestHandler):
         print("issued", token, flush=True)
         self.answer(200, b'{"id": "%s"}' % token.encode())
     def do_GET(self):
-        if next(reads) % 10 == 5:
-            said = f"{os.environ.get('DEPLOY_TOKEN')} {issued['/setup']}".ljust(192, ".")
-            return self.answer(500, (said + issued["/login"]).encode())
         self.answer(*((200, values[self.path]) if self.path in values else (404,)))
     def do_PUT(self):
         value = self.rfile.read(int(self.headers["Content-Length"]))
+        if next(writes) % 10 == 3:
+            said = f"{os.environ.get('DEPLOY_TOKEN')} {issued['/setup']}".ljust(192, ".")
+            return self.answer(500, (said + issued["/login"]).encode())
         values[self.path] = value  # right
         self.answer(200)
 http.server.HTTPServer((sys.argv[1], int(sys.argv[2])), Handler).serve_forever()

@@ -51,6 +51,7 @@ pub fn learn(secrets: impl IntoIterator<Item = Secret>) {
 pub fn learn_saved(name: &str, value: &str) {
     let (mut found, mut known) = (find::in_saved(name, value), state());
     found.retain(|it| !known.all.contains(it));
+    found.dedup();
     known.saved.extend(found.clone());
     Arc::make_mut(&mut known.all).extend(found);
 }

@@ -196,7 +196,7 @@ impl Secrets {
     /// Makes each byte of a secret a `*`, so that all else keeps its offset and its line. Returns whether there was one.
     pub fn overwrite(&self, bytes: &mut [u8]) -> bool {
         let places = self.places(bytes);
-        for at in places.iter().cloned().flatten() {
+        for at in places.iter().flat_map(Range::clone) {
             if bytes[at] != b'\n' {
                 bytes[at] = b'*';
             }

@@ -92,10 +92,15 @@ fn add_within(directory: &Path, with_printed: bool, found: &mut Vec<Secret>) {
         found.extend(unordinary(printed(directory, &history), &history));
     }
     for folder in entries(directory, true) {
-        if !is_run || looks_like_run(&folder) {
+        if !is_run || !is_of_nodes(&folder) {
             add_within(&folder, with_printed, found);
         }
     }
+}
+
+/// Whether the nodes write this folder of a run. Any other may hold further runs, such as the control.
+fn is_of_nodes(folder: &Path) -> bool {
+    folder.ends_with(NODES) || folder.ends_with("shared")
 }
 
 /// The folders or else the files in a directory, without links.
@@ -111,10 +116,11 @@ fn entries(directory: &Path, folders: bool) -> Vec<PathBuf> {
 /// The files of a run, without those of the further runs in it.
 fn files_below(run: &Path) -> Vec<PathBuf> {
     let (mut files, mut folders) = (entries(run, false), entries(run, true));
-    folders.retain(|it| !looks_like_run(it));
     while let Some(folder) = folders.pop() {
-        files.extend(entries(&folder, false));
-        folders.extend(entries(&folder, true));
+        if !looks_like_run(&folder) {
+            files.extend(entries(&folder, false));
+            folders.extend(entries(&folder, true));
+        }
     }
     files
 }
