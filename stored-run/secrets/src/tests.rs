@@ -59,6 +59,7 @@ fn ordinary_values_are_no_secrets() {
         node.files.b = "-----BEGIN CERTIFICATE-----\nPublic1Part\n-----END CERTIFICATE-----"
         cluster.setup = [{ post = "/login", save = { token = "header:X-Token", password = "/auth/secret" } }]
         client.headers.Authorization = "Bearer {token}"
+        client.headers.X-Token = "{cookie.XSRF-TOKEN}"
         [variables]
         auth = ["scram-sha-256", "Kerberos"]
         session_timeout = ["10000ms", "1h30m15s"]

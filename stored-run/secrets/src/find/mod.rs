@@ -104,7 +104,7 @@ pub fn in_output(bytes: &[u8]) -> Vec<Secret> {
 
 /// The names in `{name}`, `{name:form}`, `$NAME` and `${NAME}`. A dollar within a word is more likely part of a password.
 fn references(value: &str) -> impl Iterator<Item = &str> {
-    let is_letter = |it: char| it.is_ascii_alphanumeric() || it == '_';
+    let is_letter = |it: char| it.is_ascii_alphanumeric() || "_-.".contains(it);
     let braced = value
         .split('{')
         .skip(1)
