@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use partita_history::printable;
+use serde::{Deserialize, Deserializer};
 
 use super::log_templates::template;
 
@@ -16,7 +17,19 @@ pub fn normalised(refusal: &str, nodes: &[String]) -> String {
             false => word.to_owned(),
         }
     }));
-    printable(&template(&unnamed).unwrap_or_default()).into()
+    without_http_status(&printable(&template(&unnamed).unwrap_or_default())).into()
+}
+
+/// Reads the refusal of a stored signature or suppression. Earlier releases left the blanked status in it.
+pub(crate) fn stored<'de, D: Deserializer<'de>>(from: D) -> Result<String, D::Error> {
+    Ok(without_http_status(&String::deserialize(from)?).into())
+}
+
+/// A library refuses with the same words in a host as behind a server, and the bug must have one signature.
+fn without_http_status(refusal: &str) -> &str {
+    refusal
+        .trim_start_matches("HTTP #: ")
+        .trim_start_matches("HTTP # ")
 }
 
 /// Counts refusals that are alike.

@@ -23,7 +23,10 @@ pub struct Suppression {
     pub family: String,
     pub object: String,
     pub message: String,
-    #[serde(skip_serializing_if = "String::is_empty")]
+    #[serde(
+        skip_serializing_if = "String::is_empty",
+        deserialize_with = "crate::text::refusals::stored"
+    )]
     pub refusal: String,
     pub functions: Vec<String>,
     pub anomalies: Vec<String>,

@@ -41,7 +41,10 @@ pub struct Signature {
     /// The message of a crash without what varies, the message of an assertion, or the cause of a failed recovery.
     pub message: String,
     /// The words with which a cluster refuses that has not recovered, without what varies.
-    #[serde(skip_serializing_if = "String::is_empty")]
+    #[serde(
+        skip_serializing_if = "String::is_empty",
+        deserialize_with = "crate::text::refusals::stored"
+    )]
     pub refusal: String,
     /// The top of the stack of a crash.
     pub functions: Vec<String>,

@@ -154,6 +154,23 @@ mod tests {
     }
 
     #[test]
+    fn a_refusal_is_the_same_with_and_without_http_also_in_stored_files() {
+        let case = |refusal| cases(&[(NoLeader, "n1", refusal)]).remove(0);
+        let of_host = case("who leads?");
+        assert_eq!(case("HTTP 503 who leads?").signature, of_host.signature);
+        assert_eq!(case("HTTP 503").signature.refusal, "HTTP #");
+
+        let stored = r#"{"refusal": "HTTP # who leads?"}"#;
+        assert!(
+            serde_json::from_str::<Suppression>(stored)
+                .unwrap()
+                .matches(&of_host)
+        );
+        let signature: crate::triage::signature::Signature = serde_json::from_str(stored).unwrap();
+        assert_eq!(signature.refusal, of_host.signature.refusal);
+    }
+
+    #[test]
     fn no_busy_machine_explains_that_data_is_gone() {
         let is_incidental = |cause| cases(&[(cause, "n1", "no")])[0].signature.is_incidental();
         assert!(is_incidental(NoLeader) && !is_incidental(DataGone));
