@@ -1,29 +1,17 @@
-//! A pass is earned: each flaw of one mock fails under a minimal definition, and no suppression of another flaw hides it.
+//! A pass is earned: each flaw of one mock fails under a minimal definition, and no suppression of another flaw hides it. The [`table`]
+//! crosses the flaws with the ways of running.
+
+mod table;
 
 use std::fs;
-use std::process::Output;
+use std::process::{Command, Output};
 
 use serde_json::Value;
 
+use self::table::FLAWS;
 use crate::folder::Folder;
-use crate::support::{json, lacks_python, mock, partita, printed, small_turn};
+use crate::support::{json, lacks_python, mock, partita, printed, root, small_turn};
 
-/// Each flaw of `flawed.py`, with the check that it fails and the result of that promise.
-const FLAWS: [(&str, &str, &str); 13] = [
-    ("two-leaders", "leaders", "broken"),
-    ("forgets-term", "consensus", "broken"),
-    ("shard-drops", "linearizability", "broken"),
-    ("refuses-swaps", "linearizability", "broken"),
-    ("stale-reads", "linearizability", "broken"),
-    ("invents", "linearizability", "broken"),
-    ("diverges", "replicas", "broken"),
-    ("diverges-a-while", "replicas", "in-doubt"),
-    ("stuck-replica", "recovery", "broken"),
-    ("stops", "recovery", "broken"),
-    ("no-failover", "max-outage", "not-tested"),
-    ("exits", "processes", "broken"),
-    ("assertions", "assertions", "broken"),
-];
 /// The flaws that cause no other kind of violation, each with its suppression.
 const SUPPRESSED: [(&str, &str); 3] = [
     ("stale-reads", "check = 'history'\nfamily = 'stale'"),
@@ -31,19 +19,31 @@ const SUPPRESSED: [(&str, &str); 3] = [
     ("assertions", "check = 'assertions'"),
 ];
 
-/// Calls `command` with a copy of the mock, whose suppressions are these.
-fn call(command: &str, variant: &str, flaws: &str, options: &str, known: &str) -> Output {
-    let (_turn, home) = (small_turn(), Folder::new());
-    for name in ["flawed.toml", "flawed.py"] {
+/// A folder with a copy of the mock, whose suppressions are these.
+fn project(known: &str) -> Folder {
+    let home = Folder::new();
+    for name in ["flawed.toml", "flawed.py", "flawed_server.py", "flawed_host.py"] {
         fs::copy(mock(name), home.path().join(name)).unwrap();
     }
+    let plumbing = root().join("harness/templates/host/python/host.py");
+    fs::copy(plumbing, home.path().join("host.py")).unwrap();
     fs::write(home.path().join("flawed.known.toml"), known).unwrap();
-    let line = format!("{command} flawed.toml{variant} --variable flaws={flaws} --json {options}");
-    let mut command = partita(&Vec::from_iter(line.split_whitespace()));
-    command.current_dir(home.path()).output().unwrap()
+    home
 }
 
-fn assert_fails(output: &Output, check: &str, result: &str) {
+fn command_in(home: &Folder, line: &str) -> Command {
+    let mut command = partita(&Vec::from_iter(line.split_whitespace()));
+    command.current_dir(home);
+    command
+}
+
+fn call(command: &str, variant: &str, flaws: &str, options: &str, known: &str) -> Output {
+    let (_turn, home) = (small_turn(), project(known));
+    let line = format!("{command} flawed.toml{variant} --variable flaws={flaws} --json {options}");
+    command_in(&home, &line).output().unwrap()
+}
+
+fn assert_fails(output: &Output, (check, result): (&str, &str)) {
     let told = json(output);
     let is_meant = |it: &Value| it["check"] == check && it["result"] == result;
     let promises = told["promises"].as_array().unwrap();
@@ -65,9 +65,9 @@ fn a_short_run_holds_a_minimal_definition_to_the_default_promises() {
     let short = "--nemesis none --time-limit 3s --min-ok 1 --operation-timeout 60s --on-violation stop";
     let cases = FLAWS
         .iter()
-        .filter(|it| ["two-leaders", "shard-drops", "refuses-swaps"].contains(&it.0));
-    for (flaw, check, result) in cases {
-        assert_fails(&call("run", "", flaw, short, ""), check, result);
+        .filter(|it| ["two-leaders", "shard-drops", "refuses-swaps"].contains(&it.flaw));
+    for row in cases {
+        assert_fails(&call("run", "", row.flaw, short, ""), row.promise);
     }
 }
 
@@ -75,8 +75,8 @@ fn a_short_run_holds_a_minimal_definition_to_the_default_promises() {
 #[ignore = "second tier: a run of the default length for each flaw"]
 fn each_flaw_fails_without_any_option() {
     if !lacks_python() {
-        in_parallel(&FLAWS, |(flaw, check, result)| {
-            assert_fails(&call("run", "", flaw, "", ""), check, result)
+        in_parallel(&FLAWS, |row| {
+            assert_fails(&call("run", "", row.flaw, "", ""), row.promise)
         });
     }
 }
@@ -94,7 +94,7 @@ fn one_shard_breaks_the_promised_outage_and_a_lagging_level_may_lose_nothing() {
         "--max-outage 3s --nemesis none --time-limit 11s",
         "",
     );
-    assert_fails(&output, "max-outage", "broken");
+    assert_fails(&output, ("max-outage", "broken"));
     let output = call(
         "run",
         ":sequential",
@@ -102,7 +102,7 @@ fn one_shard_breaks_the_promised_outage_and_a_lagging_level_may_lose_nothing() {
         "--nemesis kill --time-limit 6s",
         "",
     );
-    assert_fails(&output, "durability", "broken");
+    assert_fails(&output, ("durability", "broken"));
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn each_flaw_fails_a_hunt_in_which_another_is_suppressed() {
     });
     let pairs = FLAWS
         .iter()
-        .flat_map(|flaw| SUPPRESSED.map(|known| (flaw.0, known)));
+        .flat_map(|row| SUPPRESSED.map(|known| (row.flaw, known)));
     // A wrong refusal is a stale read of the value.
     let is_unrelated = |(flaw, known): &(&str, (&str, _))| {
         *flaw != known.0 && (*flaw, known.0) != ("refuses-swaps", "stale-reads")

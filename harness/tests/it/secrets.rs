@@ -68,7 +68,7 @@ fn call(home: &Path, line: &str) -> Output {
 }
 
 /// The files below a folder that have this text, also if they are compressed.
-fn files_with(folder: &Path, text: &str) -> Vec<String> {
+pub(crate) fn files_with(folder: &Path, text: &str) -> Vec<String> {
     let script = format!(
         "find . -type f | sort | while read -r it; do gzip -cdf \"$it\" | grep -qa {text} && echo \"$it\"; done"
     );
