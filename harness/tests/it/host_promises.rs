@@ -57,14 +57,17 @@ fn a_cluster_that_needs_all_nodes_fails_with_a_bare_majority() {
 fn a_leader_that_is_never_replaced_must_be_declared() {
     let Some(sample) = Sample::raft() else { return };
     sample.at_tick("if self.io.number != 1: return");
-    assert!(sample.finding(1)["symptom"].to_string().contains("no node leads"));
-    sample.promise("run.without_faults = ['partition', 'kill']");
     assert_says(
         &sample.exits(3, "simulate toy/toy.toml --seeds 2"),
         "no seed had a second leader",
     );
+    sample.promise("run.max_outage = '1s'");
+    assert_eq!(sample.finding(1)["signature"]["check"], "max-outage");
     sample.promise("status.fixed_leader = true");
-    sample.simulate(0, "--seeds 2");
+    assert_says(
+        &sample.exits(0, "simulate toy/toy.toml --seeds 2"),
+        "not tested: the promised liveness",
+    );
 }
 
 #[test]

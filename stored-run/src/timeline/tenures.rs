@@ -49,6 +49,7 @@ impl Tenure<'_> {
 /// order does not depend on the timing of a line. Statuses count only if the target promises one leader a term by them.
 pub fn tenures(record: &NodeRecord) -> Vec<Tenure<'_>> {
     let (mut ended, mut logged, mut claims) = (Vec::new(), Vec::new(), BTreeMap::<&str, Claim>::new());
+    let is_exact = record.header.has_exact_times;
     for Entry { time, node, event } in &record.entries {
         match event {
             Event::Status(status) if record.header.one_leader_by_status => {
@@ -58,7 +59,7 @@ pub fn tenures(record: &NodeRecord) -> Vec<Tenure<'_>> {
                 let before = claims.remove(node.as_str());
                 let next = Claim::of(status, before.is_some());
                 let then = next.as_ref().map_or(Then::AnotherRole, |_| Then::AnotherTerm);
-                ended.extend(before.and_then(|it| it.tenure(node, then)));
+                ended.extend(before.and_then(|it| it.tenure(node, then, is_exact)));
                 claims.extend(next.map(|it| (node.as_str(), it)));
             }
             &Event::Elected {
@@ -87,7 +88,7 @@ pub fn tenures(record: &NodeRecord) -> Vec<Tenure<'_>> {
     });
     let lasting = claims
         .into_iter()
-        .filter_map(|(node, it)| it.tenure(node, Then::Nothing));
+        .filter_map(|(node, it)| it.tenure(node, Then::Nothing, is_exact));
     ended.into_iter().chain(logged).chain(lasting).collect()
 }
 
@@ -132,8 +133,9 @@ impl Claim {
         is_same
     }
 
-    fn tenure(self, node: &str, then: Then) -> Option<Tenure<'_>> {
-        let lasts = self.count >= LASTING;
+    /// An exact status was not read in the middle of a step, so it need not last.
+    fn tenure(self, node: &str, then: Then, is_exact: bool) -> Option<Tenure<'_>> {
+        let lasts = self.count >= LASTING || is_exact;
         let is_its_role = !self.has_led || (lasts && (self.has_worked || then == Then::Nothing));
         let is_its_term = then != Then::AnotherTerm || lasts;
         (self.count >= 2 && is_its_role && is_its_term).then_some(Tenure {

@@ -208,6 +208,9 @@ pub(super) fn of_run(
         None => evidence,
     };
     evidence.exits.crashes = unasked_exits(run).into_iter().chain(crash).collect();
+    evidence.results.not_exercised.extend(run.sole_leader.map(|it| {
+        format!("no node but {it} has ever tried to lead, so no failover was tested. If the leader is never replaced, write fixed_leader = true under [status]")
+    }));
     evidence.exits.first = evidence.exits.crashes.first().and_then(|it| it.time);
     if scenario
         .host

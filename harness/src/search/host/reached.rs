@@ -72,7 +72,7 @@ impl Reached {
             _ => None,
         };
         let of_processes = format!(
-            "{}, which only runs on processes check",
+            "{}, which Partita checks only on processes",
             of_processes.join(" and ")
         );
         let is_allowed = |family| !is_ruled_out(&host.without_faults, family);

@@ -57,6 +57,8 @@ pub(crate) struct Cluster<H: Host> {
     /// The highest term that has had a leader, and that leader.
     pub(crate) last_leadership: u64,
     pub(crate) last_leader: Option<NodeId>,
+    /// The nodes of a user's host that have led or campaigned.
+    pub(crate) contenders: BTreeSet<NodeId>,
     /// The nodes for which a change of the members was asked.
     pub(crate) changed_members: BTreeSet<NodeId>,
     /// What the end of a process does to its writes, if no fault decides that.
@@ -105,6 +107,7 @@ impl<H: Host> Cluster<H> {
             messages: 0,
             last_leadership: 0,
             last_leader: None,
+            contenders: BTreeSet::new(),
             changed_members: BTreeSet::new(),
             at_exit: Unsynced::Kept,
             may_kill: true,

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write as _;
 
 use partita_protocols::store::{self, Operation, Value};
-use partita_protocols::{Administration, Decode as _, NodeId, RequestId, Status, WriteId};
+use partita_protocols::{Administration, Decode as _, NodeId, RequestId, Role, Status, WriteId};
 use rand::RngExt;
 
 use super::effect::{Answer, Effect, number};
@@ -447,6 +447,8 @@ impl Cluster<Piped<'_>> {
         let is_reconfigured = !earlier.voters.is_empty() && earlier != node.hosted.members;
         let before = node.status;
         node.has_shown_life = true;
+        self.contenders
+            .extend((status.role != Role::Follower).then_some(id));
         self.host.node_log.see(self.now, id, status);
         self.moments.see_status(id, before, status, is_reconfigured);
         self.observe(id, status);

@@ -57,6 +57,8 @@ pub struct HostRun {
     pub majority: Vec<NodeId>,
     /// When the other nodes returned, in simulated microseconds.
     pub returned_us: Option<u64>,
+    /// The only node that has ever tried to lead, if the majority did not serve without it.
+    pub sole_leader: Option<NodeId>,
     /// The nodes' trace of consensus, with a line for each new time.
     pub trace: String,
     /// The node that the host has blamed for its end.
@@ -125,8 +127,8 @@ pub fn simulate_host(
     }
     let ended = simulation.run(options);
     let recovery = simulation.recovery.take();
-    let (majority, returned_us) = recovery
-        .map(|it| (it.majority, it.returned_at))
+    let (majority, returned_us, sole_leader) = recovery
+        .map(|it| (it.majority, it.returned_at, it.sole_leader))
         .unwrap_or_default();
     let (recorded, faults, _, host) = simulation.finish(ended);
     HostRun {
@@ -137,6 +139,7 @@ pub fn simulate_host(
         writes: host.writes,
         majority,
         returned_us,
+        sole_leader,
         trace: host.trace,
         panicked: host.panicked,
     }

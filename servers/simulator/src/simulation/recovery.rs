@@ -11,6 +11,8 @@ use crate::run_result::Violation;
 
 /// How many appends, and how many reads, must succeed.
 const SUCCESSES: u64 = 2;
+/// A leader that no node has tried to replace in this time, or at any other, is taken to be fixed.
+const FAILOVER_LIMIT: Time = 5_000 * MILLISECOND;
 /// Clients that are not served wait for this part of the time that they have tried, so that a stuck cluster costs few steps.
 const BACKOFF_ONE_IN: Time = 16;
 /// A stage has a flood once it has taken more steps than these, at first and for each of its milliseconds. Heartbeats and catching up take
@@ -55,6 +57,8 @@ pub(super) struct Recovery {
     pub(super) majority: Vec<NodeId>,
     /// When the others returned.
     pub(super) returned_at: Option<Time>,
+    /// The only node that has ever tried to lead, if the bare majority has waited for it in vain.
+    pub(super) sole_leader: Option<NodeId>,
     /// The longest outage that the nodes have promised. A longer one of the bare majority breaks that promise, which the caller judges.
     max_outage: Option<Time>,
     stage: Stage,
@@ -73,6 +77,7 @@ impl Recovery {
             wants_bare_majority,
             majority: Vec::new(),
             returned_at: None,
+            sole_leader: None,
             max_outage,
             stage: Stage::Faults,
             since: 0,
@@ -133,7 +138,7 @@ impl Recovery {
         self.stage = match stage {
             Stage::Faults if !self.majority.is_empty() => Stage::BareMajority,
             Stage::Faults if cluster.healed_at.is_some() => Stage::FirstRest,
-            Stage::BareMajority if self.is_promise_broken(cluster) || self.has_served(cluster)? => {
+            Stage::BareMajority if self.is_given_up(cluster) || self.has_served(cluster)? => {
                 self.returned_at = Some(cluster.now);
                 Stage::FirstRest
             }
@@ -177,10 +182,26 @@ impl Recovery {
         })
     }
 
-    /// Whether the bare majority has been asked in vain for long enough to prove that. Outages are judged only among constant members.
-    fn is_promise_broken<H: Host>(&self, cluster: &Cluster<H>) -> bool {
-        let promised = self.max_outage.filter(|_| cluster.changed_members.is_empty());
-        promised.is_some_and(|it| cluster.now - self.since >= 2 * it && cluster.counts.calm_writes == 0)
+    /// Whether the others are to return although the bare majority does not serve, since that is no failure to recover. Either it has been
+    /// asked in vain for long enough to prove a broken promise, which is judged only among constant members. Or, as in a real run, a system
+    /// that promises nothing may have a fixed leader.
+    fn is_given_up<H: Host>(&mut self, cluster: &Cluster<H>) -> bool {
+        let waited = cluster.now - self.since;
+        if cluster.counts.calm_writes >= SUCCESSES {
+            return false;
+        }
+        if let Some(promised) = self.max_outage.filter(|_| cluster.changed_members.is_empty()) {
+            // One write may have divided that time.
+            return waited >= 3 * promised;
+        }
+        let sole = cluster
+            .contenders
+            .first()
+            .filter(|_| cluster.contenders.len() == 1);
+        self.sole_leader = sole
+            .copied()
+            .filter(|it| !self.majority.contains(it) && waited >= FAILOVER_LIMIT.min(self.limit));
+        self.sole_leader.is_some()
     }
 
     fn check_traffic<H: Host>(&self, cluster: &Cluster<H>) -> Result<(), Violation> {
