@@ -73,6 +73,8 @@ fn fall(era: &NodeRecord, node: &str, writes: &[Range<u64>], faulty: &[Range<u64
             .take_while(|it| it.start < time.end)
             .any(|it| it.end <= time.end)
     };
+    let has_positions =
+        (era.entries.iter()).any(|it| matches!(&it.event, Event::Status(status) if status.applied > 0));
     // `steady` is the node's term, since when it has reported that without a fault, and its position then.
     let (mut committed, mut before_start, mut steady, mut suspected) = (0, 0, None, None);
     for entry in era.of_node(node) {
@@ -95,8 +97,8 @@ fn fall(era: &NodeRecord, node: &str, writes: &[Range<u64>], faulty: &[Range<u64
                 let is_unharmed = |since| faulty.iter().all(|it| it.end < since || entry.time < it.start);
                 let lasting = steady.filter(|&(term, since, _)| term == status.term && is_unharmed(since));
                 let (term, since, applied) = lasting.unwrap_or((status.term, entry.time, status.applied));
-                // The writes may have gone to other groups.
-                let has_worked = era.header.group.is_empty() || status.applied > applied;
+                // The writes may have gone to other groups, or past a node that has only heard of the term.
+                let has_worked = status.applied > applied || !has_positions && era.header.group.is_empty();
                 if term > committed && led.contains(&term) && has_worked && has_write(since..entry.time) {
                     committed = term;
                 } else if (1..committed).contains(&term) {
@@ -183,6 +185,19 @@ mod tests {
             .unwrap()
             .faults;
         assert_eq!(find(&falling, &under_fault), None);
+        for (step, is_found) in [(0, false), (1, true)] {
+            let mut with_positions = falling.clone();
+            for (at, entry) in (0..).zip(&mut with_positions.entries) {
+                if let Event::Status(status) = &mut entry.event {
+                    status.applied = 7 + step * at;
+                }
+            }
+            assert_eq!(
+                find(&with_positions, &history(WRITE)).is_some(),
+                is_found,
+                "by {step}"
+            );
+        }
         falling.header.may_forget_term = true;
         assert_eq!(find(&falling, &history(WRITE)), None);
     }
