@@ -36,6 +36,17 @@ impl RoleChange {
         let change = RoleChange::parse(line).filter(|change| is_leader(&change.role));
         change.map_or_else(|| election_won(line), |change| change.term)
     }
+
+    /// The name, id or address by which such a line calls the winner. It need not be the node that has logged it.
+    pub fn winner(line: &str) -> Option<String> {
+        let Some((before, _)) = line.split_once(" became leader") else {
+            return RoleChange::parse(line)?.leader;
+        };
+        let word = before.rsplit([' ', '\t', '"', '=']).next()?;
+        let is_time = word.matches(':').count() > 1;
+        let is_id = word.contains(|it: char| it.is_ascii_digit()) && word.ends_with(char::is_alphanumeric);
+        (is_id && !is_time).then(|| word.to_owned())
+    }
 }
 
 /// `... election won: term=2 tally=2`, or the same as JSON, as hashicorp/raft logs it. Its other changes of role name no term.

@@ -6,7 +6,7 @@ use partita_history::FaultEvent;
 
 use crate::log_times::{self, SOON_US};
 use crate::log_timestamps::{self, logged_us};
-use crate::measures::RoleChange;
+use crate::measures::{RoleChange, is_leader};
 use crate::node_record::{Entry, Event};
 
 /// A role that is logged again is kept no more often than nodes are polled.
@@ -45,7 +45,7 @@ impl<'a> LogReader<'a> {
             self.zone_us =
                 logged_us(line).map(|it| log_times::zone_in(&self.run_us, it, *self.run_us.start()));
         }
-        let change = RoleChange::parse(line).filter(|_| !self.is_skewed);
+        let change = RoleChange::parse(line).filter(|it| !self.is_skewed && !self.is_hearsay(it, line));
         let Some((change, stamp)) = change.and_then(|it| Some((it, log_timestamps::stamp(line)?))) else {
             return;
         };
@@ -60,6 +60,15 @@ impl<'a> LogReader<'a> {
         if !self.changes.last().is_some_and(is_repeated) {
             self.changes.push((time, change));
         }
+    }
+
+    /// Whether the line only tells that another node has become the leader.
+    fn is_hearsay(&self, change: &RoleChange, line: &str) -> bool {
+        let is_other = |name: String| {
+            let [stem, own] = [&name, self.node].map(|it| it.trim_end_matches(char::is_numeric));
+            stem == own && name != self.node
+        };
+        is_leader(&change.role) && RoleChange::winner(line).is_some_and(is_other)
     }
 
     /// When a line was written, by its timestamp, or else by when it had arrived. It is 0 for one from before the load.

@@ -1,8 +1,9 @@
 //! Checks election safety (Raft, section 5.2): two leaders in one term are a violation, whatever clients saw.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use partita_history::printable;
+use partita_stored_run::measures::RoleChange;
 use partita_stored_run::node_record::{Event, NodeRecord};
 use partita_stored_run::timeline::{Sign, Tenure, tenures};
 use partita_stored_run::{CheckOutcome, Held, Site};
@@ -11,6 +12,8 @@ use super::consensus;
 
 /// A leader's term may change so often without casting doubt on what it is.
 const CHANGES_MAX: u32 = 5;
+/// If more nodes log that they have won one term, the line is one that followers log too.
+const RIVALS_MAX: usize = 2;
 /// The patterns that would declare the lines that are guessed.
 const PATTERNS: [&str; 4] = [
     r"election won.*term\W+(\d+)",
@@ -21,7 +24,7 @@ const PATTERNS: [&str; 4] = [
 
 /// Returns `None` if a term may have several leaders.
 pub(super) fn check(record: &NodeRecord) -> Option<CheckOutcome> {
-    let (header, tenures) = (&record.header, tenures(record));
+    let (header, tenures) = (&record.header, without_hearsay(tenures(record)));
     match (header.one_leader_by_status, header.one_leader_by_logs) {
         (true, _) => Some(outcome(
             &tenures,
@@ -33,6 +36,31 @@ pub(super) fn check(record: &NodeRecord) -> Option<CheckOutcome> {
         )),
         (false, by_logs) => by_logs.then(|| outcome(&tenures, None)),
     }
+}
+
+/// Drops the guessed lines in which a node only tells who has won. Of the lines that name one winner of a term, one is kept. Lines
+/// that name nobody all go if they would give some term more leaders than a bug explains.
+fn without_hearsay(mut tenures: Vec<Tenure<'_>>) -> Vec<Tenure<'_>> {
+    let mut claimants = BTreeMap::<_, BTreeSet<_>>::new();
+    for it in &tenures {
+        let rewinds = match it.sign {
+            Sign::Line { rewinds, .. } => rewinds,
+            Sign::Statuses { .. } => 0,
+        };
+        claimants.entry((rewinds, it.term)).or_default().insert(it.node);
+    }
+    let is_habit = claimants.values().any(|it| it.len() > RIVALS_MAX);
+    let mut told = BTreeSet::new();
+    tenures.retain(|it| match it.sign {
+        Sign::Line {
+            text,
+            is_guess: true,
+            rewinds,
+            ..
+        } => RoleChange::winner(text).map_or(!is_habit, |winner| told.insert((rewinds, it.term, winner))),
+        _ => true,
+    });
+    tenures
 }
 
 /// The first two leaders of one term that no guess has found, and when both had shown that.
@@ -247,7 +275,7 @@ mod tests {
     fn only_a_declared_line_convicts_and_a_guess_names_the_pattern_to_add() {
         for line in [
             "raft: election won: term=3 tally=2",
-            "8e9e became leader at term 3",
+            "this node became leader at term 3",
             r#"{"role":"leader","term":3}"#,
             r#"{"term":3,"role":"leader"}"#,
         ] {
@@ -276,6 +304,37 @@ mod tests {
                 &regex::Regex::new(pattern).unwrap().captures(line).unwrap()[1],
                 "3"
             );
+        }
+    }
+
+    #[test]
+    fn a_follower_that_logs_who_has_won_is_no_second_leader() {
+        let logged = |lines: &[&str]| {
+            let won = |line: &&str| Event::Elected {
+                term: 3,
+                line: line.replace("WON", "became leader at term 3"),
+                is_guess: true,
+                rewinds: 0,
+                is_timed: true,
+            };
+            told((1..).zip(lines.iter().map(won)).chain(vec![(1, leads(3)); 2]))
+        };
+        let json = r#"{"role":"leader","term":3,"leader":"n1"}"#;
+        for lines in [
+            ["n1 WON", "observed that n1 WON"],
+            ["10.0.0.1:80 WON"; 2],
+            [json; 2],
+        ] {
+            assert!(logged(&lines).ends_with("and in 1 logged election"), "{lines:?}");
+        }
+        assert!(logged(&["a peer WON"; 3]).ends_with("had two leaders, in 2 status samples"));
+        for lines in [
+            &["n1 WON", "n2 WON", "n1 WON"][..],
+            &["this node WON"; 2],
+            &["12:00:01 WON"; 2],
+            &["raft.go:912: WON"; 2],
+        ] {
+            assert!(logged(lines).starts_with("unknown"), "{lines:?}");
         }
     }
 
