@@ -12,7 +12,9 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::Case;
-use super::signature::{HISTORY, LAGGING, LOST, LOST_OR_STALE, STALE, Signature, UNAVAILABLE, family};
+use super::signature::{
+    DATA_GONE, HISTORY, LAGGING, LOST, LOST_OR_STALE, STALE, Signature, UNAVAILABLE, family,
+};
 use super::trigger::{Need, Trigger, with_milder};
 
 /// One `[[known]]`. A field that is empty matches anything.
@@ -188,12 +190,17 @@ impl Suppression {
     /// Whether each field that it gives fits. This alone says that two violations are the same bug.
     pub fn matches(&self, case: &Case) -> bool {
         let (it, any_form) = (&case.signature, Need::Form("*".into()));
+        // Lost data used to be of the family `unavailable`. A suppression from then means it only if it gives the cause or the refusal.
+        let names_cause = !self.message.is_empty() || !self.refusal.is_empty();
+        let is_former_family = match &*it.family {
+            DATA_GONE => self.family == UNAVAILABLE && names_cause,
+            _ => self.family == case.former_family,
+        };
         let texts = [
             (&self.check, &it.check),
             (
                 &self.family,
-                if self.family == LOST_OR_STALE && it.is_lost_or_stale() || self.family == case.former_family
-                {
+                if self.family == LOST_OR_STALE && it.is_lost_or_stale() || is_former_family {
                     &self.family
                 } else {
                     &it.family
@@ -302,6 +309,7 @@ impl Suppression {
             (_, LOST, "") => "lost write".into(),
             (_, STALE, "") => "stale read".into(),
             (_, UNAVAILABLE, "") => "cluster that does not serve again".into(),
+            (_, DATA_GONE, _) => "loss of a whole stream, table or queue".into(),
             (_, LAGGING, "") => "replica that does not catch up".into(),
             (_, _, exit) if exit.starts_with("signal: ") || exit.starts_with("exit status: ") => {
                 format!("crash that shows only `{exit}`")

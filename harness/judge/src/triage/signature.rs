@@ -14,6 +14,7 @@ pub const HISTORY: &str = "history";
 /// The families of a cluster that does not recover.
 pub const LAGGING: &str = "lagging-replica";
 pub const UNAVAILABLE: &str = "unavailable";
+pub const DATA_GONE: &str = "data-gone";
 
 /// A write that is gone for good, and any other answer that no order of the operations explains.
 pub const LOST: &str = "lost";
@@ -115,11 +116,14 @@ impl Signature {
         self == other || self.is_lost_or_stale() && other.is_lost_or_stale() && self.object == other.object
     }
 
-    /// Whether it is that of a failed recovery, and `earlier` is the same without its cause or its refusal. Earlier versions stored such.
-    pub fn adds_cause_to(&self, earlier: &Signature) -> bool {
+    /// Whether it is that of a failed recovery, and `earlier` is the same without its cause, its refusal or its own family. Earlier versions
+    /// stored such.
+    pub(crate) fn adds_cause_to(&self, earlier: &Signature) -> bool {
+        let was_unavailable = self.family == DATA_GONE && earlier.family == UNAVAILABLE;
         self.kind() == CheckKind::Recovery
-            && (&self.check, &self.family) == (&earlier.check, &earlier.family)
-            && earlier.refusal.is_empty()
+            && self.check == earlier.check
+            && (self.family == earlier.family || was_unavailable)
+            && (earlier.refusal.is_empty() || was_unavailable && self.refusal == earlier.refusal)
             && (earlier.message.is_empty() && self.family == UNAVAILABLE
                 || earlier.message == self.message && !self.message.is_empty())
     }

@@ -2,12 +2,12 @@
 
 use partita_history::printable;
 use partita_stored_run::evidence::Recovery;
-use partita_stored_run::evidence::recovery_failure::RecoveryFailure;
+use partita_stored_run::evidence::recovery_failure::{RecoveryCause, RecoveryFailure};
 
 use super::Violation;
 use crate::text::log_templates::error_template;
 use crate::text::refusals::normalised;
-use crate::triage::signature::{LAGGING, UNAVAILABLE};
+use crate::triage::signature::{DATA_GONE, LAGGING, UNAVAILABLE};
 
 const TITLE: &str = "no recovery";
 
@@ -54,7 +54,17 @@ fn of_failures(failures: &[&RecoveryFailure], is_lagging: bool, check: &Violatio
     let name = failures.first().and_then(|it| error_template(&it.name()));
     it.name = name.map_or(TITLE.into(), |it| format!("{TITLE}: {}", printable(&it)));
     it.title = TITLE.into();
-    it.signature.family = if is_lagging { LAGGING } else { UNAVAILABLE }.into();
+    it.signature.family = match is_lagging {
+        _ if failures
+            .iter()
+            .any(|it| it.cause == Some(RecoveryCause::DataGone)) =>
+        {
+            DATA_GONE
+        }
+        true => LAGGING,
+        false => UNAVAILABLE,
+    }
+    .into();
     let nodes = Vec::from_iter(failures.iter().flat_map(|it| &it.nodes));
     if !nodes.is_empty() {
         it.site = partita_stored_run::Site::new(it.site.time, nodes);
@@ -69,7 +79,7 @@ mod tests {
     use partita_checker::{Analysis, Verdict};
     use partita_stored_run::Summary;
     use partita_stored_run::evidence::Evidence;
-    use partita_stored_run::evidence::recovery_failure::RecoveryCause::{self, *};
+    use partita_stored_run::evidence::recovery_failure::RecoveryCause::*;
 
     use super::*;
     use crate::triage::Case;
@@ -139,7 +149,6 @@ mod tests {
         let matched = |known: Suppression, failures: &[_]| cases(failures).iter().all(|it| known.matches(it));
         let (leaderless, behind) = ((NoLeader, "n1", "who leads?"), (StuckReplica, "n2", ""));
         let gone = (DataGone, "n1", "no such table");
-        assert!(matched(earlier(UNAVAILABLE, ""), &[gone]));
         assert!(matched(earlier(UNAVAILABLE, ""), &[leaderless, behind]));
         assert!(!matched(earlier(UNAVAILABLE, ""), &[behind]));
         assert!(matched(earlier(LAGGING, ""), &[behind]));
@@ -168,6 +177,21 @@ mod tests {
         );
         let signature: crate::triage::signature::Signature = serde_json::from_str(stored).unwrap();
         assert_eq!(signature.refusal, of_host.signature.refusal);
+    }
+
+    #[test]
+    fn a_suppression_of_unavailability_hides_lost_data_only_if_it_names_that() {
+        let gone = cases(&[(DataGone, "n1", "no such table")]).remove(0);
+        assert!(!earlier(UNAVAILABLE, "").matches(&gone));
+        assert!(earlier(UNAVAILABLE, DataGone.words()).matches(&gone));
+        assert!(earlier(DATA_GONE, "").matches(&gone));
+
+        let mut stored = gone.clone();
+        stored.signature.family = UNAVAILABLE.into();
+        assert!(Suppression::of(&stored).matches(&gone));
+        assert_eq!(gone.among(std::slice::from_ref(&stored)), Some(0));
+        (stored.signature.message, stored.signature.refusal) = Default::default();
+        assert_eq!(gone.among(&[stored]), None);
     }
 
     #[test]
