@@ -237,3 +237,55 @@ fn probes_that_are_served_do_not_hide_an_outage_of_the_workload() {
     let [outage, _] = refused.judged_with(&cluster(None).record(true));
     assert!(outage.starts_with("unknown: probes were served, but"), "{outage}");
 }
+
+#[test]
+fn clients_that_never_ask_the_node_which_serves_the_probes_show_no_outage() {
+    let cluster = Drawn {
+        election: 0,
+        latency: 1,
+        forwards: false,
+        has_slow_status: false,
+        ..Drawn::new(1, None)
+    };
+    // n3 leads although a link of it is cut, and the only client is refused by n1 and n2.
+    let conditions = Conditions {
+        nodes: crate::tests::node_names(3),
+        until: END * MS,
+        impairments: vec![Impairment {
+            during: 0..END * MS,
+            links: vec![(0, 2)],
+            ..Impairment::default()
+        }],
+        max_outage: Some(LIMIT * MS),
+        max_outage_per_key: true,
+        ..Conditions::default()
+    };
+    let told = |nodes: [&str; 2]| {
+        let events = (0..END)
+            .step_by(200)
+            .zip(nodes.iter().cycle())
+            .flat_map(|(now, node)| {
+                let end = if now < 4_000 {
+                    EventType::Ok
+                } else {
+                    EventType::Fail
+                };
+                [(EventType::Invoke, now), (end, now + 1)].map(|(kind, at)| OpEvent {
+                    time: at * MS,
+                    node: Some((*node).into()),
+                    key: Some("a".into()),
+                    error: (kind == EventType::Fail).then(|| "no".into()),
+                    ..OpEvent::new(0, kind, "write", Value::Int(1))
+                })
+            });
+        let history = History::from_events(events.map(partita_history::Event::Op)).unwrap();
+        let liveness = Liveness::measure(conditions.clone(), &history, &cluster.record(true));
+        liveness.checks()[0].1.told()
+    };
+    assert!(told(["n1", "n2"]).starts_with("valid"), "{}", told(["n1", "n2"]));
+    assert!(
+        told(["n2", "n3"]).starts_with("invalid"),
+        "{}",
+        told(["n2", "n3"])
+    );
+}

@@ -7,6 +7,8 @@ use partita_stored_run::CheckOutcome::{self, Invalid, Skipped, Unknown};
 use partita_stored_run::{CheckKind, DEPOSITIONS, Held, LONG_OUTAGE, OUTAGE, STANDSTILL, Site};
 
 use partita_stored_run::evidence::USUAL_LIMIT;
+use partita_stored_run::groups::named;
+use partita_target::DEFAULT_LIMIT;
 
 use super::words::Words;
 use super::{DEPOSITIONS_MAX, Depositions, Liveness, Outage, SECOND, Standstill, outages};
@@ -14,7 +16,7 @@ use super::{DEPOSITIONS_MAX, Depositions, Liveness, Outage, SECOND, Standstill, 
 const PROMISE: &str = "pass `--max-outage 3s`, or write `max_outage = \"3s\"` under [run] in a definition";
 const PROMISE_OF_LEADER: &str =
     "write `stable_leader = true` under [run] in a definition, or pass `--max-outage 3s` for etcd or raft";
-/// Without a promise, a run does not pass if its cluster has stood still for this long before any fault.
+/// Without a promise, a run does not pass if its cluster, or a part of it, has stood still for this long.
 const GENEROUS_LIMIT: u64 = 10 * SECOND;
 /// Or for this long without its leader, if no other node has ever led. That is time for several elections.
 const FAILOVER_LIMIT: u64 = 5 * SECOND;
@@ -42,36 +44,74 @@ impl Liveness {
         self.depositions.as_ref().filter(|it| it.count > DEPOSITIONS_MAX)
     }
 
+    /// The outages of single groups and keys that are beyond the limit, each with its sentence.
+    fn outages_of_parts(&self) -> impl Iterator<Item = (&Outage, String)> {
+        let words = Words(&self.conditions);
+        let of_groups = (self.group_outages.iter()).map(move |it| (&it.outage, words.group_outage(it)));
+        let of_keys = self.key_outages.iter().chain(&self.unproved_key_outages);
+        let of_keys =
+            of_keys.filter_map(move |it| Some((&it.1, words.key_outages(std::slice::from_ref(it))?)));
+        of_groups.chain(of_keys)
+    }
+
     /// An outage that breaks no promise, but during which the run can't have tested what it seems to.
     fn without_promise(&self) -> Option<CheckOutcome> {
         let (conditions, recovery_limit) = (&self.conditions, self.conditions.recovery_limit?);
-        let is_too_long = |it: &&Outage| {
-            let follows_fault = conditions
-                .impairments_during(&(0..it.period.during.end))
-                .next()
-                .is_some();
-            it.length > GENEROUS_LIMIT.max(if follows_fault { recovery_limit } else { 0 })
+        let follows_fault = |it: &Outage| {
+            let mut faults = conditions.impairments_during(&(0..it.period.during.end));
+            faults.next().is_some()
         };
-        let too_long = self.outages.iter().find(is_too_long).map(|it| {
-            format!(
-                "{}. If that is allowed, promise a longer --max-outage, and otherwise a shorter one",
-                Words(conditions).outage(it)
-            )
-        });
+        // A system whose recovery limit was raised has said that it is slow after faults.
+        let is_slow = u128::from(recovery_limit) > DEFAULT_LIMIT.as_nanos();
+        let limit = |it: &Outage| match is_slow && follows_fault(it) {
+            true => recovery_limit,
+            false => GENEROUS_LIMIT,
+        };
+        // Clients with a long timeout may wait for a request that a fault has swallowed, while the cluster would serve.
+        let is_too_long = |it: &&Outage| {
+            let waited = if follows_fault(it) { recovery_limit } else { 0 };
+            it.asked > limit(it) || it.length > limit(it).max(waited)
+        };
+        let words = Words(conditions);
+        let of_cluster = self.outages.iter().find(is_too_long).map(|it| words.outage(it));
+        let of_group = (self.group_outages.iter()).find(|it| it.outage.length > limit(&it.outage));
+        let of_part = || self.outages_of_parts().find(|it| it.0.asked > limit(it.0));
+        let too_long = of_cluster
+            .or(of_group.map(|it| words.group_outage(it)))
+            .or_else(|| Some(of_part()?.1))
+            .map(|it| {
+                format!(
+                    "{it}. If that is allowed, promise a longer --max-outage, and otherwise a shorter one"
+                )
+            });
         self.without_failover().or(too_long).map(CheckOutcome::Undecided)
     }
 
     /// Tells of a leader that was away for long, and that nobody has replaced then or at any other time.
     fn without_failover(&self) -> Option<String> {
-        let leader = self
-            .only_leader
-            .filter(|_| self.conditions.recovery_limit.is_some())?;
-        let is_away = |it: &&Outage| it.length > FAILOVER_LIMIT && !it.period.nodes.contains(&leader);
+        let (conditions, words) = (&self.conditions, Words(&self.conditions));
+        conditions.recovery_limit?;
+        let is_away = |it: &Outage, leader, limit| it.length > limit && !it.period.nodes.contains(&leader);
+        let of_cluster = self.only_leader.and_then(|leader| {
+            let outage = self
+                .outages
+                .iter()
+                .find(|it| is_away(it, leader, FAILOVER_LIMIT))?;
+            Some((leader, String::new(), words.outage(outage)))
+        });
+        // Among many groups with slow elections, some will not be done when their leader returns.
+        let limit = FAILOVER_LIMIT.max(2 * self.longest_election);
+        let of_group = self.group_outages.iter().find_map(|it| {
+            let leader = it
+                .only_leader
+                .filter(|&leader| is_away(&it.outage, leader, limit))?;
+            Some((leader, format!(" {}", named([&it.group])), words.group_outage(it)))
+        });
+        let (leader, group, outage) = of_cluster.or(of_group)?;
         Some(format!(
-            "no node but {} has ever led, so no failover was tested: {}. If an election takes longer, raise --time-limit. If the \
-             leader is never replaced, a definition says so with fixed_leader = true under [status]",
-            self.conditions.nodes[leader],
-            Words(&self.conditions).outage(self.outages.iter().find(is_away)?)
+            "no node but {} has ever led{group}, so no failover was tested: {outage}. If an election takes longer, raise --time-limit. \
+             If the leader is never replaced, a definition says so with fixed_leader = true under [status]",
+            conditions.nodes[leader],
         ))
     }
 
@@ -168,6 +208,11 @@ impl Liveness {
         let of_keys = of_keys.map(|it| {
             format!("{it}. That may have broken the promise, but the key was asked too rarely to prove it")
         });
+        let of_group = self.group_outages.iter().find(|it| it.outage.likely > limit);
+        let of_group = of_group.map(|it| {
+            let told = Words(conditions).group_outage(it);
+            format!("{told}. That may have broken the promise, but no key was asked often enough to prove it")
+        });
         match self.longest_outage().filter(|it| it.length > limit) {
             Some(it) => Unknown(format!(
                 "an outage of {} may have broken the promise, but {}",
@@ -198,7 +243,7 @@ impl Liveness {
                     .then(|| "outages of single keys, which are allowed".to_owned()),
             )
             .skipping((!self.has_probes).then(|| UNPROBED.to_owned()))
-            .unless_in_doubt(of_workload.or(of_keys)),
+            .unless_in_doubt(of_workload.or(of_keys).or(of_group)),
         }
     }
 
@@ -229,7 +274,11 @@ impl Liveness {
     /// The longest outage, and what a promise would have made a violation, each under the name of its fact.
     pub(crate) fn facts(&self) -> Vec<(&'static str, String)> {
         let conditions = &self.conditions;
+        // An outage of the whole cluster is a slightly longer one of each part.
+        let whole = self.longest_outage().map_or(0, |it| it.length);
+        let of_part = self.outages_of_parts().find(|it| it.0.length > 2 * whole);
         let longest = match self.longest_outage() {
+            _ if let Some((_, told)) = of_part => told,
             Some(it) => Words(conditions).outage(it),
             None if self.writes == 0 => {
                 "not measured, since no write was sent while the machine and a majority were healthy".into()

@@ -2,10 +2,11 @@
 //!
 //! [`majorities`] finds the periods in which some majority of the members had no fault. Within each, [`outages`] looks at the
 //! probes and the history, and [`statuses`] at what the nodes said.
-//! The statuses of each Raft group are judged apart.
+//! The statuses of each Raft group are judged apart, and [`groups`] finds the outages of single ones.
 //! [`judgement`] holds the worst of each kind against the promise, in [`words`].
 //! All times are nanoseconds on the run's clock.
 
+mod groups;
 mod judgement;
 mod majorities;
 mod outages;
@@ -21,8 +22,9 @@ use partita_stored_run::LongestOutages;
 use partita_stored_run::evidence::Conditions;
 use partita_stored_run::node_record::NodeRecord;
 
+use self::groups::{GroupOutage, Leadership};
 use self::majorities::{Period, Quorums};
-use self::outages::{Outage, Requests, Subject};
+use self::outages::{Outage, Requests, ServedProbes, Subject};
 use self::statuses::{Depositions, Standstill, Statuses};
 
 const SECOND: u64 = 1_000_000_000;
@@ -42,6 +44,10 @@ pub struct Liveness {
     key_outages: Vec<(Subject, Outage)>,
     /// The worst outage of each subject that is beyond the limit, but is not proved.
     unproved_key_outages: Vec<(Subject, Outage)>,
+    /// Those beyond the limit, the longest first.
+    group_outages: Vec<GroupOutage>,
+    /// How long the Raft groups that have replaced a leader took for it at most.
+    longest_election: u64,
     /// The node that has led, if no other has.
     only_leader: Option<usize>,
     depositions: Option<Depositions>,
@@ -67,7 +73,7 @@ impl Liveness {
             majorities::periods(&conditions, it, |node, time| statuses.first_answer(node, time))
         };
         let (mut groups, mut depositions, mut standstills) = (Vec::new(), Vec::new(), Vec::new());
-        let (mut leader_statuses, mut positions) = (0, 0);
+        let (mut leader_statuses, mut positions, mut leaderships) = (0, 0, Vec::new());
         for part in record.parts() {
             let (own, quorums) = (
                 Statuses::new(&conditions, &part),
@@ -90,6 +96,9 @@ impl Liveness {
                 leader_statuses += own.count(&time, statuses::leads);
                 positions += own.count(&time, |it| it.applied > 0);
             }
+            if conditions.max_outage_per_key && !part.header.group.is_empty() {
+                leaderships.push(Leadership::of(&part.header.group, &own, &periods));
+            }
             groups.push(quorums);
         }
         depositions.sort_by_key(|it| Reverse(it.count));
@@ -108,13 +117,14 @@ impl Liveness {
             |all: &Requests<'_>| Vec::from_iter(periods.iter().flat_map(|it| all.outages(it, &statuses)));
         let worst = |all: &Requests<'_>| outages(all).into_iter().max_by_key(|it| it.certain);
         let writes = Requests::writes(&conditions, history, record);
-        let of_workload =
-            (writes.has_probes).then(|| Requests::writes(&conditions, history, &NodeRecord::default()));
+        let served = ServedProbes::of(&conditions, record);
+        let of_workload = (writes.has_probes)
+            .then(|| Requests::writes(&conditions, history, &NodeRecord::default()).beside(&served));
         let (mut key_outages, mut unproved_key_outages) = (Vec::new(), Vec::new());
         let by_key = (conditions.max_outage_per_key).then(|| Requests::by_key(&conditions, history, record));
         for (subject, requests) in by_key.into_iter().flatten() {
             let limit = conditions.limit();
-            match outages(&requests)
+            match outages(&requests.beside(&served))
                 .into_iter()
                 .max_by_key(|it| (it.certain > limit, it.likely))
             {
@@ -124,13 +134,16 @@ impl Liveness {
             }
         }
         key_outages.sort_by_key(|it| Reverse(it.1.length));
-        let leaders = Vec::from_iter((0..conditions.nodes.len()).filter(|&it| statuses.has_led(it)));
+        let mut group_outages = groups::outages(&conditions, history, &leaderships, &periods, &statuses);
+        group_outages.sort_by_key(|it| Reverse(it.outage.length));
         Liveness {
             outages: outages(&writes),
             outage_of_workload: of_workload.and_then(|it| worst(&it)),
             key_outages,
             unproved_key_outages,
-            only_leader: leaders.first().copied().filter(|_| leaders.len() == 1),
+            group_outages,
+            longest_election: groups::longest_election(&conditions, &leaderships),
+            only_leader: statuses.only_leader(),
             depositions: depositions.first().map(|it| Depositions {
                 groups: deposed.collect(),
                 ..it.clone()
@@ -173,6 +186,7 @@ impl Liveness {
         LongestOutages {
             longest_outage: (self.longest_outage().into_iter())
                 .chain(self.key_outages.first().map(|it| &it.1))
+                .chain(self.group_outages.first().map(|it| &it.outage))
                 .max_by_key(|it| it.length)
                 .map(|it| it.period.during.clone()),
             by_fault,

@@ -13,7 +13,7 @@ use partita_stored_run::evidence::Conditions;
 use partita_stored_run::measures::is_answer;
 use partita_stored_run::node_record::{Entry, Event, NodeRecord, ProbeOutcome};
 
-use super::{Period, SECOND, Statuses, within};
+use super::{AFTERMATH, Period, SECOND, Statuses, within};
 
 /// Writes to a healthy system take this long now and then.
 pub(super) const SHORTEST: u64 = SECOND / 5;
@@ -31,6 +31,11 @@ pub(super) struct Outage {
     pub(super) certain: u64,
     /// The longest part in which some healthy node was asked in vain again and again.
     pub(super) likely: u64,
+    /// The part from its start until each healthy node that might have served was last asked in vain. After that, the clients may only
+    /// have waited for requests that a fault had swallowed.
+    pub(super) asked: u64,
+    /// Whether the healthy nodes were asked in vain too often for chance.
+    pub(super) is_often: bool,
     /// Whether writes that were given up may have succeeded.
     pub(super) may_be_slowness: bool,
     /// The node that the healthy nodes took for the leader throughout.
@@ -44,6 +49,7 @@ pub(super) struct Subject {
     pub(super) is_read: bool,
 }
 
+#[derive(Clone)]
 struct Request {
     during: Range<u64>,
     /// Clients may go from node to node. The history has the last one. A client begins at its home if it is new, or has just
@@ -78,13 +84,62 @@ pub(super) struct Requests<'a> {
     all: Vec<Request>,
     /// When requests of either kind were answered, in order.
     answers: Vec<u64>,
+    /// Where probes were served meanwhile, if `all` has none.
+    served: Option<&'a ServedProbes>,
+}
+
+/// When probes were served, in order, each with its node.
+pub(super) struct ServedProbes(Vec<(u64, Option<usize>)>);
+
+impl ServedProbes {
+    pub(super) fn of(conditions: &Conditions, record: &NodeRecord) -> ServedProbes {
+        let node = |entry: &Entry| conditions.nodes.iter().position(|it| *it == entry.node);
+        let served = record.entries.iter().filter(|it| is_served_probe(it));
+        ServedProbes(served.map(|it| (it.time, node(it))).collect())
+    }
+
+    /// Whether only other nodes served in this time. A node that does not lead may refuse, and need not pass a request on.
+    fn were_elsewhere(&self, node: usize, time: &Range<u64>) -> bool {
+        let served = within(&self.0, time, |it| it.0);
+        !served.is_empty() && served.iter().all(|it| it.1 != Some(node))
+    }
+}
+
+/// The writes of the history with their keys, in the order in which they began.
+pub(super) struct KeyedWrites<'a> {
+    conditions: &'a Conditions,
+    all: Vec<(&'a Value, Request)>,
+}
+
+impl<'a> KeyedWrites<'a> {
+    pub(super) fn of(conditions: &'a Conditions, history: &'a History) -> KeyedWrites<'a> {
+        let writes = of_history(conditions, history).filter(|it| is_write(&it.0));
+        let all = Vec::from_iter(writes.filter_map(|(it, request)| Some((it.key?, request))));
+        KeyedWrites { conditions, all }
+    }
+
+    /// The writes in a time to those keys that got none through in it.
+    pub(super) fn of_unserved_keys(&self, time: &Range<u64>) -> Requests<'a> {
+        let begun = within(&self.all, time, |it| it.1.during.start);
+        // Statuses lag, and an answer of the old leader may still be on its way.
+        let inner = time.start + AFTERMATH..time.end.saturating_sub(AFTERMATH);
+        let served = (begun.iter()).filter(|it| it.1.is_answered && inner.contains(&it.1.during.end));
+        let served = BTreeSet::from_iter(served.map(|it| it.0));
+        let own = begun
+            .iter()
+            .filter(|it| !served.contains(it.0) && !it.1.is_answered);
+        Requests::new(
+            self.conditions,
+            own.map(|it| it.1.clone()).collect(),
+            Vec::new(),
+            false,
+        )
+    }
 }
 
 impl<'a> Requests<'a> {
     /// All writes. `record` has their probes.
     pub(super) fn writes(conditions: &'a Conditions, history: &History, record: &NodeRecord) -> Requests<'a> {
-        let is_write =
-            |it: &Operation<'_>| !object::signature(it.f).is_read_only && !is_refused_comparison(it);
         let all = of_history(conditions, history).filter(|it| is_write(&it.0));
         let probes = record.entries.iter().filter_map(|entry| match &entry.event {
             Event::Probe { began, outcome, .. } => Some(probe(conditions, entry, *began, outcome)),
@@ -117,16 +172,7 @@ impl<'a> Requests<'a> {
                 all.entry((key, is_read)).or_default()[0].push(request);
             }
         }
-        let is_served = |it: &Entry| {
-            matches!(
-                it.event,
-                Event::Probe {
-                    outcome: ProbeOutcome::Ok {},
-                    ..
-                }
-            )
-        };
-        let takes_probes = record.entries.iter().any(is_served);
+        let takes_probes = record.entries.iter().any(is_served_probe);
         for entry in &record.entries {
             if let (
                 Event::Probe {
@@ -177,6 +223,15 @@ impl<'a> Requests<'a> {
             has_probes,
             all: if has_probes { probes } else { own },
             answers,
+            served: None,
+        }
+    }
+
+    /// Lets a request of the workload count as in vain only at a node that might have served it. Probes go to every node anyway.
+    pub(super) fn beside(self, served: &'a ServedProbes) -> Requests<'a> {
+        Requests {
+            served: (!self.has_probes).then_some(served),
+            ..self
         }
     }
 
@@ -226,7 +281,14 @@ impl<'a> Requests<'a> {
                 .map(|it| it.during.start)
         };
         let mut certain = Vec::from_iter(between(time.clone(), commits.iter().copied()));
-        let in_vain = Vec::from_iter(period.nodes.iter().flat_map(asked));
+        let near = |it: u64| {
+            let half = self.conditions.limit() / 2;
+            it.saturating_sub(half)..it.saturating_add(half)
+        };
+        let in_vain = Vec::from_iter(period.nodes.iter().flat_map(|node| {
+            asked(node).filter(move |&at| !self.served.is_some_and(|it| it.were_elsewhere(*node, &near(at))))
+        }));
+        let mut last_asked = in_vain.iter().copied().max();
         let (is_often, covered) = (
             in_vain.len() >= LIKELY_REQUESTS,
             self.covered(in_vain.into_iter()),
@@ -239,13 +301,14 @@ impl<'a> Requests<'a> {
         certain = overlap(&certain, &covered);
         // Followers need not pass requests on, so whoever may have led must have been asked itself.
         for node in &period.nodes {
-            certain = overlap(
-                &certain,
-                &self.covered(asked(node).chain(statuses.following(*node, &time))),
-            );
+            let moments = || asked(node).chain(statuses.following(*node, &time));
+            certain = overlap(&certain, &self.covered(moments()));
+            last_asked = last_asked.min(moments().max());
         }
         Some(Outage {
             length,
+            asked: last_asked.map_or(0, |it| self.conditions.unstarved(&(time.start..it))),
+            is_often,
             certain: certain
                 .iter()
                 .map(|it| self.conditions.unstarved(it))
@@ -289,6 +352,14 @@ impl<'a> Requests<'a> {
         let dense = moments.chunk_by(|a, b| b - a <= self.conditions.limit() / 2);
         dense.map(|it| it[0]..it[it.len() - 1]).collect()
     }
+}
+
+fn is_write(it: &Operation<'_>) -> bool {
+    !object::signature(it.f).is_read_only && !is_refused_comparison(it)
+}
+
+fn is_served_probe(it: &Entry) -> bool {
+    matches!(&it.event, Event::Probe { outcome, .. } if *outcome == ProbeOutcome::Ok {})
 }
 
 fn is_refused_comparison(it: &Operation<'_>) -> bool {

@@ -120,8 +120,26 @@ impl<'a> Statuses<'a> {
             .map_or(u64::MAX, |it| it.time)
     }
 
-    pub(super) fn has_led(&self, node: usize) -> bool {
-        self.of(node, &(0..u64::MAX)).iter().any(leads)
+    /// The node that has led, if no other has.
+    pub(super) fn only_leader(&self) -> Option<usize> {
+        let mut leaders = (0..self.by_node.len()).filter(|&it| self.by_node[it].iter().any(leads));
+        leaders.next().filter(|_| leaders.next().is_none())
+    }
+
+    /// The times in which these nodes gave statuses, and none of them led or followed a node that said it led.
+    pub(super) fn leaderless(&self, period: &Period) -> Vec<Range<u64>> {
+        let names_leaders = self.by_node.iter().flatten().any(|it| it.leader.is_some());
+        let is_led = |it: &Status<'_>| {
+            let near = it.time.saturating_sub(AFTERMATH / 2)..it.time + AFTERMATH / 2;
+            let nodes = self.conditions.nodes.iter().enumerate();
+            let mut followed = nodes.filter(|(_, name)| !names_leaders || it.leader == Some(name));
+            leads(it) || followed.any(|(node, _)| self.of(node, &near).iter().any(leads))
+        };
+        let nodes = period.nodes.iter().filter(|_| self.has_leaders);
+        let mut all = Vec::from_iter(nodes.flat_map(|&node| self.of(node, &period.during)));
+        all.sort_by_key(|it| it.time);
+        let times = all.split(|it| is_led(it));
+        Vec::from_iter(times.filter_map(|it| Some(it.first()?.time..it.last()?.time)))
     }
 
     /// Whether the node answered in a time, and not only as a follower.

@@ -166,6 +166,30 @@ fn an_outage_names_the_healthy_nodes_and_the_fault_and_fails_only_if_promised() 
 }
 
 #[test]
+fn without_a_promise_an_outage_may_last_ten_seconds_also_after_a_fault() {
+    let is_exercised = |out, asked, recovery_limit| {
+        let case = Case {
+            impairments: vec![hung(0, 1_000..2_000)],
+            reign: |now| if now < 1_500 { (0, 1) } else { (2, 2) },
+            out,
+            asked,
+            ..Case::well()
+        };
+        let mut liveness = case.measure();
+        (liveness.conditions.max_outage, liveness.conditions.stable_leader) = (None, false);
+        liveness.conditions.recovery_limit = Some(recovery_limit * SECOND);
+        liveness.checks().is_empty()
+    };
+    assert!(!is_exercised(OUT, &[0, 1, 2], 30));
+    assert!(is_exercised(3_000..12_000, &[0, 1, 2], 30));
+    assert!(is_exercised(OUT, &[0, 1], 30), "the new leader was not asked");
+    assert!(
+        is_exercised(OUT, &[0, 1, 2], 60),
+        "the system is known to be slow"
+    );
+}
+
+#[test]
 fn a_run_without_an_outage_names_the_faults_whose_time_was_not_measured() {
     let on_clients = Impairment {
         fault: Some("reject".into()),

@@ -5,9 +5,9 @@ use std::ops::Range;
 
 use partita_history::{Value, clock, printable};
 use partita_stored_run::evidence::{Conditions, Impairment};
-use partita_stored_run::groups::{likewise, preface};
+use partita_stored_run::groups::{likewise, named, preface};
 
-use super::{AFTERMATH, Depositions, Outage, SECOND, Standstill, Subject};
+use super::{AFTERMATH, Depositions, GroupOutage, Outage, SECOND, Standstill, Subject};
 
 /// More faults than these are only counted.
 const FAULTS_MAX: usize = 3;
@@ -145,6 +145,17 @@ impl Words<'_> {
 
     pub(super) fn outage(&self, it: &Outage) -> String {
         self.outage_of("write", it)
+    }
+
+    pub(super) fn group_outage(&self, it: &GroupOutage) -> String {
+        let (time, group) = (&it.outage.period.during, named([&it.group]));
+        format!(
+            "for {} {group} had no leader and some keys took no write, although {}. {}{}",
+            clock(it.outage.length, 1),
+            self.healthy(&it.outage.period.nodes),
+            self.meanwhile(time),
+            self.starvation(time)
+        )
     }
 
     /// Tells the first, and names the keys of the others.

@@ -118,7 +118,7 @@ impl Signature {
 
     /// Whether it is that of a failed recovery, and `earlier` is the same without its cause, its refusal or its own family. Earlier versions
     /// stored such.
-    pub(crate) fn adds_cause_to(&self, earlier: &Signature) -> bool {
+    pub fn adds_cause_to(&self, earlier: &Signature) -> bool {
         let was_unavailable = self.family == DATA_GONE && earlier.family == UNAVAILABLE;
         self.kind() == CheckKind::Recovery
             && self.check == earlier.check
