@@ -174,6 +174,7 @@ const BUILT_IN: &[Registration] = &[
     },
     Registration {
         monitor: Some(monitor::counter::monitor),
+        search: Some(search::counter::search),
         online: OnlineEngine::Sweep(monitor::counter::stream),
         ..with_own_rules!(counter)
     },

@@ -35,6 +35,8 @@ const SUM_MAX: i64 = 1 << 30;
 /// A counter also takes no more amounts once this many have an unknown outcome. Any subset of those may have been made, which is
 /// work for the checker, and the sums of many subsets would explain any count.
 const UNKNOWN_MAX: u32 = 8;
+/// A counter that can't be replaced takes them until so many are unknown or under way, which is as many as the checker copes with.
+const UNSETTLED_MAX: u32 = 20;
 
 /// What a counter has been given.
 #[derive(Default)]
@@ -42,6 +44,7 @@ struct Given {
     amounts: BTreeSet<i64>,
     sum: i64,
     unknown: u32,
+    under_way: u32,
 }
 
 impl Given {
@@ -67,11 +70,11 @@ impl Operations {
     }
 
     fn amount(&self, key: &Value, rng: &mut Random) -> i64 {
-        let given = self.given.get(&None).or(self.given.get(&Some(key.clone())));
-        // Only the one counter of a system can't be replaced when it is full.
-        if given.is_some_and(Given::is_full) {
+        let only = self.given.get(&None);
+        if only.is_some_and(|it| it.sum >= SUM_MAX || it.unknown + it.under_way >= UNSETTLED_MAX) {
             return 1;
         }
+        let given = only.or(self.given.get(&Some(key.clone())));
         loop {
             let amount = rng.random_range(1..=AMOUNT_MAX);
             if given.is_none_or(|it| !it.amounts.contains(&amount)) {
@@ -105,6 +108,9 @@ impl Generator for Operations {
         if event.kind == EventType::Invoke {
             given.amounts.insert(amount);
             given.sum += amount;
+            given.under_way += 1;
+        } else {
+            given.under_way = given.under_way.saturating_sub(1);
         }
         given.unknown += u32::from(event.kind == EventType::Info);
         if let Some(key) = event.key.as_ref().filter(|_| given.is_full()) {
@@ -158,6 +164,6 @@ mod tests {
         let sum: i64 = amounts(false, EventType::Ok)[0].iter().sum();
         assert!((SUM_MAX..i32::MAX.into()).contains(&sum), "{sum}");
         let different = BTreeSet::from_iter(amounts(false, EventType::Info).concat());
-        assert_eq!(different.len(), UNKNOWN_MAX as usize + 1);
+        assert_eq!(different.len(), UNSETTLED_MAX as usize + 1);
     }
 }

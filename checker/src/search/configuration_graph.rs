@@ -25,6 +25,7 @@
 
 use super::bitset::Mask;
 use super::configuration::Configuration;
+use super::counter::Rising;
 use super::crashed_operations_used::Usages;
 use super::history_layout::Layout;
 use super::register_pruning::Lookahead;
@@ -40,13 +41,19 @@ pub(crate) enum Choice<M> {
     NoMore,
 }
 
+/// What a model knows of the choices that lead nowhere.
+pub(crate) enum Pruning {
+    Register(Lookahead),
+    Counter(Rising),
+}
+
 /// The graph of one history, and the tables that fill as it is walked.
 pub(crate) struct Graph<'a> {
     pub(crate) layout: &'a Layout,
     pub(crate) transitions: Transitions<'a>,
     pub(crate) usages: Usages,
     /// Bars choices that are sure to fail later. Only a search that need not find the exact level of a violation has it.
-    pub(crate) lookahead: Option<Lookahead>,
+    pub(crate) pruning: Option<Pruning>,
     /// Where to note the entries that take effect; only when a path is walked again for its order.
     pub(crate) trace: Option<Vec<u32>>,
 }
@@ -57,7 +64,7 @@ impl<'a> Graph<'a> {
             layout,
             transitions,
             usages: Usages::new(),
-            lookahead: None,
+            pruning: None,
             trace: None,
         }
     }
@@ -166,17 +173,17 @@ impl<'a> Graph<'a> {
             next.usage = self.usages.add(configuration.usage, crashed);
             chosen = entry;
         }
-        if next.state != configuration.state
-            && let Some(lookahead) = &mut self.lookahead
-            && lookahead.is_dead(
-                layout,
-                &self.transitions,
-                &self.usages,
-                level,
-                configuration.state,
-                &next,
-            )
-        {
+        let (transitions, usages) = (&self.transitions, &self.usages);
+        let is_pruned = match &mut self.pruning {
+            Some(Pruning::Register(it)) if next.state != configuration.state => {
+                it.is_dead(layout, transitions, usages, level, configuration.state, &next)
+            }
+            Some(Pruning::Counter(it)) => {
+                it.is_needless(layout, transitions, usages, level, [configuration, &next])
+            }
+            _ => false,
+        };
+        if is_pruned {
             return Choice::Barred;
         }
         self.note(chosen);

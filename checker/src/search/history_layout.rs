@@ -229,6 +229,13 @@ impl Layout {
         (invoked < self.levels[level].position).then_some(entry)
     }
 
+    /// How many operations of a crashed class are left before the return of `level`, if `used` are used.
+    pub(crate) fn unused(&self, crashed: u32, used: u32, level: usize) -> u32 {
+        let members = &self.crashed[crashed as usize].members;
+        let invoked = members.partition_point(|it| it.0 < self.levels[level].position);
+        (invoked as u32).saturating_sub(used)
+    }
+
     /// The crashed entries that some return can make use of.
     pub(crate) fn useful(&self) -> impl Iterator<Item = u32> {
         self.crashed.iter().flat_map(|crashed| {

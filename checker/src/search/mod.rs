@@ -21,13 +21,14 @@
 //!
 //! - [`history_layout`] works out the levels, and [`configuration_graph`] the choices at each.
 //! - [`depth_first`] and [`breadth_first`] walk that graph. [`register_pruning`] spares the first some dead ends.
-//! - [`fifo_queue`], [`kv`], [`register_sources`] and [`set`] are faster searches for single models.
+//! - [`counter`], [`fifo_queue`], [`kv`], [`register_sources`] and [`set`] are faster searches for single models.
 //! - The other modules are compact tables for states, slots and counts.
 
 mod bitset;
 mod breadth_first;
 mod configuration;
 mod configuration_graph;
+pub(crate) mod counter;
 mod crashed_operations_used;
 mod depth_first;
 pub(crate) mod fifo_queue;
@@ -39,7 +40,7 @@ pub(crate) mod register_sources;
 pub(crate) mod set;
 mod transition_cache;
 
-use self::configuration_graph::Graph;
+use self::configuration_graph::{Graph, Pruning};
 use self::history_layout::Layout;
 use self::register_pruning::Lookahead;
 use self::transition_cache::Transitions;
@@ -118,7 +119,7 @@ pub(crate) fn run(
         Transitions::new(ops.specification.initial(), &step, ops.classes),
     );
     if foresight {
-        graph.lookahead = Lookahead::new(layout, ops);
+        graph.pruning = Lookahead::new(layout, ops).map(Pruning::Register);
     }
     walk(order, graph, budget)
 }

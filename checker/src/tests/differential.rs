@@ -58,7 +58,7 @@ fn first_violation(object: &Object<'_>) -> Option<u32> {
 }
 
 /// Compares all engines on one history; returns whether it was linearizable.
-pub(super) fn compare(history: &History, model: &Model, options: &Options) -> Result<bool, String> {
+pub(crate) fn compare(history: &History, model: &Model, options: &Options) -> Result<bool, String> {
     let specification = super::specification(history, model, options);
     let operations: Vec<usize> = (0..history.len()).collect();
     let (entries, mut classes) =

@@ -6,7 +6,7 @@ mod corpora;
 pub(crate) mod counterexamples;
 mod custom_generator;
 mod deletes;
-mod differential;
+pub(crate) mod differential;
 mod eventual;
 mod explanations;
 mod hard_objects;

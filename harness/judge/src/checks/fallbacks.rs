@@ -1,9 +1,9 @@
 //! Where a run did less than was asked for, and went on. None of this prevents a pass, but the pass names it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use partita_history::ordered_map::{REOPEN, RESTART};
-use partita_history::{FaultPhase, Outcome, object};
+use partita_history::{FaultPhase, Outcome, counted, object};
 use partita_stored_run::CheckOutcome::{self, Skipped};
 use partita_stored_run::Outcomes;
 
@@ -35,6 +35,26 @@ pub(super) fn objects(run: &Case<'_>) -> Option<CheckOutcome> {
         others.join(" and ")
     );
     (!others.is_empty()).then_some(Skipped(what))
+}
+
+/// An addition that was made twice passes for an earlier one of the same amount whose outcome is unknown.
+pub(super) fn repeated_additions(run: &Case<'_>) -> Option<CheckOutcome> {
+    let models = &run.evidence.expected.checking.models;
+    models.first().filter(|it| *it == "counter")?;
+    let (mut unknown, mut hidden) = (BTreeSet::new(), 0);
+    for it in run.history.operations().filter(|it| it.f == "add") {
+        match it.outcome {
+            Outcome::Info => drop(unknown.insert((it.key, it.input))),
+            Outcome::Ok => hidden += u64::from(unknown.contains(&(it.key, it.input))),
+            Outcome::Fail => {}
+        }
+    }
+    (hidden > 0).then(|| {
+        Skipped(format!(
+            "whether {} took effect only once, since one of unknown outcome had the same amount",
+            counted(hidden, "addition")
+        ))
+    })
 }
 
 /// A fault has aimed at a snapshot, and none was seen.

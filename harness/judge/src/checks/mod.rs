@@ -101,6 +101,7 @@ const CHECKS: &[(CheckKind, Check)] = &[
     }),
     (CheckKind::Rate, fallbacks::rate),
     (CheckKind::Functions, fallbacks::functions),
+    (CheckKind::Functions, fallbacks::repeated_additions),
     (CheckKind::Objects, fallbacks::objects),
     (CheckKind::Faults, fallbacks::power_cuts),
 ];
