@@ -1,7 +1,7 @@
 //! The first sentences of a report: what happened, and how much of it.
 
-use partita_checker::{Analysis, Anomaly, Verdict};
-use partita_stored_run::CRASH;
+use partita_checker::{Analysis, Anomaly, AnomalyKind, Verdict};
+use partita_stored_run::{CRASH, EndReason};
 
 use crate::cause::confidence;
 use crate::display;
@@ -99,7 +99,14 @@ impl Headline {
                 title.to_owned()
             }
             Some(anomaly) => {
-                let own = display::printable(&of_anomaly(anomaly)).into_owned();
+                let own = match may_be_loss(run, anomaly) {
+                    true => of_anomaly(&Anomaly {
+                        name: "stale read or lost write".into(),
+                        ..anomaly.clone()
+                    }),
+                    false => of_anomaly(anomaly),
+                };
+                let own = display::printable(&own).into_owned();
                 // Replicas stay apart, which is worse than any wrong answer but a loss.
                 match run.also_failed().any(|it| it.checker == "replicas") {
                     true if anomaly.is_loss() => format!("{own} {DIVERGED}"),
@@ -145,6 +152,21 @@ impl Headline {
             None => text.to_owned(),
         }
     }
+}
+
+/// Whether a run has stopped for a stale read of a register, and no later read shows a write that this one has missed.
+fn may_be_loss(run: &Report<'_>, anomaly: &Anomaly) -> bool {
+    let has_stopped = EndReason::from(run.summary.ended.clone()) == EndReason::Violation;
+    let read = run.history.get(anomaly.culprit);
+    let Some(read) = read.filter(|_| has_stopped && anomaly.kind() == AnomalyKind::StaleRead) else {
+        return false;
+    };
+    let writes = anomaly.operations.iter().filter_map(|&id| run.history.get(id));
+    let written = writes.filter(|it| matches!(it.f, "write" | "cas"));
+    let mut missed = Vec::from_iter(written.map(|it| it.input.as_pair().map_or(it.input, |(_, to)| to)));
+    missed.retain(|it| *it != read.output);
+    let mut later = run.history.operations().filter(|it| read.precedes(it));
+    !missed.is_empty() && !later.any(|it| it.f == "read" && it.key == read.key && missed.contains(&it.output))
 }
 
 /// `Stale read on key r0, answered by n2.`

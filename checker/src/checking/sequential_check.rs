@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use partita_history::{History, OpId, counted, printable};
 
 use super::by_key;
+use crate::eventual::FinalLosses;
 use crate::history_checker::{CheckContext, CheckResult, HistoryChecker};
 use crate::input_error::InputError;
 use crate::interruption::Interruption;
@@ -36,6 +37,14 @@ impl HistoryChecker for Sequential<'_> {
     fn check(&self, history: &History, context: &CheckContext<'_>) -> Result<CheckResult, InputError> {
         let CheckContext { options, stop, .. } = *context;
         let mut result = self.decide(history, options, stop)?;
+        if result.verdict == Verdict::Valid
+            && let Some(found) = FinalLosses::of_objects(history, self.0, context)
+            && !found.losses.is_empty()
+        {
+            let reason =
+                "The history has a sequential order, but its final reads lack an acknowledged write.";
+            result = CheckResult::invalid(reason, found.losses);
+        }
         result.assumptions = options.chosen_assumptions();
         result.assumptions.push(
             "an operation of unknown outcome may take effect after the earlier ones of its client, or never"

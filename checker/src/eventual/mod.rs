@@ -23,6 +23,7 @@ mod claim;
 mod counter;
 mod counter_findings;
 mod evidence;
+mod final_losses;
 mod final_reads;
 mod models;
 mod operation;
@@ -40,6 +41,7 @@ mod tests;
 mod words;
 
 pub use self::counter::{Counter, CounterResult, counter};
+pub use self::final_losses::FinalLosses;
 pub(crate) use self::permanent_loss_check::Losses;
 pub use self::permanent_loss_check::loss_sentence;
 pub use self::queue::{QueueResult, queue};

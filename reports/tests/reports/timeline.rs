@@ -165,6 +165,18 @@ fn a_loss_leads_and_each_other_violation_has_a_banner_of_its_own() {
 }
 
 #[test]
+fn a_stopped_run_leaves_open_whether_a_write_that_nobody_saw_is_lost() {
+    let calls = vec![call(0, [1, 2], "write", "n1"), call(1, [900, 901], "read", "n2")];
+    let page = page(calls, &[], |run| {
+        run.summary.ended = partita_stored_run::EndReason::Violation.name().into();
+    });
+    assert_eq!(
+        page["headline"],
+        "Stale read or lost write on key x, answered by n2."
+    );
+}
+
+#[test]
 fn waiting_for_old_requests_after_the_load_is_no_outage() {
     for (load_ms, recovered, outages) in [
         (110, 1_005, json!([])),

@@ -9,6 +9,16 @@ impl History {
         self.finals.extend(open.map(|id| id as u32));
     }
 
+    /// A copy in which the reads are final that began at this time or later, and after all other operations had begun.
+    #[must_use]
+    pub fn with_final_reads(&self, since: u64) -> History {
+        let ids = (0..self.len()).rev();
+        let last = ids.take_while(|&id| self.row(id).f() == "read" && self.row(id).invoked().time >= since);
+        let mut marked = self.clone();
+        marked.finals.extend(last.map(|id| id as u32));
+        marked
+    }
+
     /// Whether the test that wrote the history marked an operation as one of its final phase: with `:final? true`, or by
     /// calling it `final-read`.
     pub fn is_final(&self, id: OpId) -> bool {

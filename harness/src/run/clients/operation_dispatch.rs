@@ -299,8 +299,18 @@ impl Operations {
 
     /// Ends the load, and returns the generator of the workload's final operations.
     pub(crate) fn take_final(&self) -> Box<dyn Generator> {
-        let nothing = Box::new(UntilOk::new([], 0));
-        std::mem::replace(&mut lock(&self.inner).generator, nothing).finally()
+        self.set_aside().finally()
+    }
+
+    /// Takes the generator out, so that other operations can come in between.
+    pub(crate) fn set_aside(&self) -> Box<dyn Generator> {
+        std::mem::replace(&mut lock(&self.inner).generator, Box::new(UntilOk::new([], 0)))
+    }
+
+    /// Goes back to a generator that was set aside. The reads in between were not the final ones.
+    pub(crate) fn put_back(&self, generator: Box<dyn Generator>) {
+        let mut inner = lock(&self.inner);
+        (inner.generator, inner.failed_reads) = (generator, None);
     }
 
     /// From now on, gives out these final operations, at the pace given.

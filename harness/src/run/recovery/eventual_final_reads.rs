@@ -101,7 +101,7 @@ impl Rounds {
         )
     }
 
-    fn of(reads: Vec<Op>, nodes: usize, operations: u64) -> Rounds {
+    pub(super) fn of(reads: Vec<Op>, nodes: usize, operations: u64) -> Rounds {
         let node = |_| NodeState {
             left: VecDeque::new(),
             unanswered: 0,
@@ -289,8 +289,13 @@ fn uncounted_messages(sent: u64, idle_rate: f64, took: Duration, operations: u64
     })
 }
 
-/// Runs the rounds, which the clients must be working on.
-pub(crate) async fn wait(run: &RunContext<'_>, live: &LiveCluster, rounds: &Rounds) -> Convergence {
+/// Runs the rounds, which the clients must be working on. `is_complete` says whether the history so far lacks nothing.
+pub(crate) async fn wait<F: Future<Output = bool>>(
+    run: &RunContext<'_>,
+    live: &LiveCluster,
+    rounds: &Rounds,
+    is_complete: impl Fn() -> F,
+) -> Convergence {
     let patience = run.target.facts().convergence_limit().max(PATIENCE_MIN);
     let patience = patience.max(Duration::from_millis(run.plan.operation_timeout_ms).saturating_mul(2));
     let start = Instant::now();
@@ -308,7 +313,7 @@ pub(crate) async fn wait(run: &RunContext<'_>, live: &LiveCluster, rounds: &Roun
     } else {
         let is_complete = || {
             agreed = (Instant::now(), sent());
-            is_complete(run)
+            is_complete()
         };
         rounds
             .repeat(patience, is_complete, || {
@@ -350,7 +355,7 @@ pub(crate) async fn wait(run: &RunContext<'_>, live: &LiveCluster, rounds: &Roun
 }
 
 /// Whether the run's check has no objection to the history so far. If it can't tell, waiting would not help.
-async fn is_complete(run: &RunContext<'_>) -> bool {
+pub(super) async fn is_complete(run: &RunContext<'_>) -> bool {
     let (model, options) = (run.plan.models[0], run.plan.checking().options());
     let directory = run.directory.clone();
     let in_time = until(Duration::from_millis(run.plan.checker_time_ms));

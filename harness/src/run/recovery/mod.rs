@@ -1,10 +1,12 @@
 //! After the load: all faults are healed, the cluster must serve again, and everything that was used is read once more.
 //!
 //! The cluster must first become ready, in [`healing`]. Work in flight gets time for [`settling`] before the reads, and a [`second_look`] after them.
-//! A system that is eventually consistent gets [`eventual_final_reads`]. At the end, [`replica_catch_up`] records the replicas.
+//! A system that is eventually consistent gets [`eventual_final_reads`], and [`late_or_lost`] waits for one that is sequentially consistent.
+//! At the end, [`replica_catch_up`] records the replicas.
 
 mod eventual_final_reads;
 mod healing;
+mod late_or_lost;
 mod patience;
 pub(crate) mod replica_catch_up;
 mod second_look;
@@ -87,9 +89,15 @@ async fn heal_and_read(
         return Ok(Recovery::unfinished(Some(EndReason::Interrupted)));
     }
     let cold_keys = live.clients.operations.take_cold_keys();
-    let (mut recovery, next) = resume_load(run, live, online, next, not_ready).await?;
+    let (mut recovery, mut next) = resume_load(run, live, online, next, not_ready).await?;
     // Nothing can be read of data that is gone.
     if recovery.is_data_gone() || recovery.is_overdue {
+        return Ok(recovery);
+    }
+    let operations = &live.clients.operations;
+    // The reads before the resumed load have shown a loss.
+    if recovery.final_reads_began > 0 {
+        recovery.served_nodes = lock(&operations.service).served_nodes();
         return Ok(recovery);
     }
     let is_hurried = || run.progress.is_interrupted() || is_invalid(run, live, online);
@@ -101,20 +109,21 @@ async fn heal_and_read(
         has_settled = true;
     }
     recovery.final_reads_began = live.recorder.now();
-    let mut recovery = final_reads(run, live, online, next, cold_keys, violated, recovery).await?;
+    let mut recovery = final_reads(run, live, online, &mut next, cold_keys, violated, recovery).await?;
+    recovery.has_read_all = operations.failed_reads(FailedReads::is_empty) == Some(true);
+    let has_recovered = recovery.failures.is_empty() && recovery.cut_short.is_none();
+    if late_or_lost::applies(run) && has_recovered {
+        late_or_lost::read_again(run, live, &mut next, &mut recovery).await?;
+    }
     if (has_settled || recovery.settling.is_none()) && !is_invalid(run, live, online) {
         // No run has so many processes.
         let (began_ns, process) = (recovery.final_reads_began, next + u64::from(u32::MAX));
         let again = second_look::read_again(run, live, began_ns, process, has_settled).await?;
         recovery.settling = again.or(recovery.settling);
     }
-    let operations = &live.clients.operations;
     recovery.failures.iter_mut().for_each(|it| explain(run, live, it));
-    Ok(Recovery {
-        served_nodes: lock(&operations.service).served_nodes(),
-        has_read_all: operations.failed_reads(FailedReads::is_empty) == Some(true),
-        ..recovery
-    })
+    recovery.served_nodes = lock(&operations.service).served_nodes();
+    Ok(recovery)
 }
 
 /// Neither a pass nor a violation.
@@ -194,7 +203,7 @@ async fn resume_load(
     run: &RunContext<'_>,
     live: &LiveCluster,
     online: &OnlineChecker,
-    next: u64,
+    mut next: u64,
     not_ready: Vec<RecoveryFailure>,
 ) -> anyhow::Result<(Recovery, u64)> {
     let mut recovery = Recovery {
@@ -227,6 +236,10 @@ async fn resume_load(
         service().watch_for(run.target.facts().denials);
     }
     let _lap = run.times.lap("resumed load");
+    let may_hide_loss = overwrites && is_ready && late_or_lost::applies(run);
+    if may_hide_loss && late_or_lost::before_overwriting(run, live, &mut next, &mut recovery).await? {
+        return Ok((recovery, next));
+    }
     operations.resume(overwrites, Pace::new(run.plan.seed, FINAL_RATE));
     let (began, timeout) = (Instant::now(), live.clients.factory.final_timeout);
     // A cluster that is not ready has had its time.
@@ -335,7 +348,7 @@ async fn final_reads(
     run: &RunContext<'_>,
     live: &LiveCluster,
     online: &OnlineChecker,
-    mut next: u64,
+    next: &mut u64,
     cold_keys: Option<ColdKeys>,
     violated: impl Future<Output = ()>,
     mut recovery: Recovery,
@@ -359,7 +372,7 @@ async fn final_reads(
         } else {
             run.target.facts().recovery_limit
         };
-        next = work_for(live, next, limit).await?;
+        *next = work_for(live, *next, limit).await?;
         generator = operations.take_final();
     }
     let is_eventual = run.plan.models[0].level() == Some(ObjectLevel::Eventual);
@@ -391,7 +404,8 @@ async fn final_reads(
     let mut converged = None;
     let time_is_up = async {
         if let Some(rounds) = &rounds {
-            let outcome = converged.insert(eventual_final_reads::wait(run, live, rounds).await);
+            let is_complete = || eventual_final_reads::is_complete(run);
+            let outcome = converged.insert(eventual_final_reads::wait(run, live, rounds, is_complete).await);
             return if outcome.is_unread {
                 Unfinished::Late
             } else {
@@ -408,16 +422,19 @@ async fn final_reads(
             Unfinished::Late
         }
     };
-    let mut work = pin!(live.clients.work(next, &stopped));
+    let mut work = pin!(live.clients.work(*next, &stopped));
     let unfinished = tokio::select! {
         biased;
-        done = &mut work => return done.map(|_| recovery),
+        done = &mut work => {
+            *next = done?;
+            return Ok(recovery);
+        }
         () = violated => Unfinished::Violated,
         unfinished = time_is_up => unfinished,
         () = stalled => Unfinished::Stalled,
     };
     stop.send_replace(true);
-    work.await?;
+    *next = work.await?;
     let unread = operations.failed_reads(FailedReads::clone).unwrap_or_default();
     if let Some(outcome) = converged {
         recovery.remark = outcome.note;
