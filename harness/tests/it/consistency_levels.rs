@@ -170,3 +170,36 @@ fn nothing_is_called_lost_while_a_node_does_not_answer() {
         );
     }
 }
+
+/// A node of registers that keeps only the first value of each on its disk.
+const FORGETFUL: &str = r#"import json, os, sys
+values = dict(map(json.loads, open("first"))) if os.path.exists("first") else {}
+for line in sys.stdin:
+    message = json.loads(line)
+    body = message["body"]
+    reply = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"]}
+    if body["type"] == "write":
+        if body["key"] not in values:
+            with open("first", "a") as first:
+                print(json.dumps([body["key"], body["value"]]), file=first)
+        values[body["key"]] = body["value"]
+    elif body["type"] == "read":
+        reply["value"] = values.get(body["key"])
+    print(json.dumps({"src": message["dest"], "dest": message["src"], "body": reply}), flush=True)
+"#;
+
+#[test]
+#[ignore = "second tier: waits for convergence"]
+fn under_sequential_the_recovery_does_not_overwrite_a_rollback() {
+    let _turn = small_turn();
+    let home = Folder::new();
+    std::fs::write(home.path().join("node.py"), FORGETFUL).unwrap();
+    let schedule = "schedule = [{ faults = ['kill:n1'], at_ms = 3000, for_ms = 9000 }]";
+    std::fs::write(home.path().join("kill.toml"), schedule).unwrap();
+    let command = format!(
+        "run maelstrom --binary python3 --node-arg {}/node.py --workload plain-register --consistency sequential --nodes 1 \
+         --schedule kill.toml --time-limit 6s --json",
+        home.path().display()
+    );
+    expect(home.path(), &command, 1, "an acknowledged write is gone");
+}

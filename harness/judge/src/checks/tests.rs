@@ -377,3 +377,45 @@ fn a_loss_is_no_violation_if_the_run_ended_before_its_final_reads() {
         assert_eq!(checked.unwrap().1.first.unwrap().verdict, expected);
     }
 }
+
+/// The result of a check of a history with this model. Its load has ended at the time 35.
+fn told_by(check: Check, model: &str, calls: &[Call], unsettled: Option<&str>) -> Option<CheckOutcome> {
+    let mut evidence = Evidence::default();
+    evidence.expected.checking.models = vec![model.into()];
+    (evidence.recovery.final_reads_began, evidence.recovery.unsettled) = (35, unsettled.map(Into::into));
+    check(&Case {
+        evidence: &evidence,
+        history: &History::from_calls(calls.to_vec()).unwrap(),
+        of_history: &[],
+        measured: &Measured::default(),
+    })
+}
+
+#[test]
+fn under_sequential_a_rollback_is_a_loss_unless_the_nodes_were_still_catching_up() {
+    let verdict = |last_reads: &[i64], unsettled| {
+        let writes = [Call::new(1, 0..10, "write", 1), Call::new(1, 20..30, "write", 2)];
+        let read = |(at, &it): (u64, _)| Call::new(2, 10 * at..10 * at + 1, "read", ()).returned(it);
+        let calls = Vec::from_iter(writes.into_iter().chain((4..).zip(last_reads).map(read)));
+        told_by(lost_writes::check, "sequential-register", &calls, unsettled)?
+            .judged()
+            .map(|it| it.0)
+    };
+    assert_eq!(verdict(&[1, 1], None), Some(Verdict::Invalid));
+    assert_eq!(verdict(&[1, 1], Some("n1 lags")), Some(Verdict::NotExercised));
+    assert_eq!(verdict(&[1, 2], None), Some(Verdict::Valid));
+    assert_eq!(verdict(&[], None), None);
+}
+
+#[test]
+fn a_pass_names_the_additions_that_could_have_been_repeated_unseen() {
+    let gap = |amount: i64| {
+        let calls = [
+            Call::new(1, 0..10, "add", 1).unknown(),
+            Call::new(2, 20..30, "add", amount),
+        ];
+        told_by(fallbacks::repeated_additions, "counter", &calls, None)
+    };
+    assert!(matches!(gap(1), Some(CheckOutcome::Skipped(it)) if it.starts_with("whether 1 addition took")));
+    assert_eq!(gap(2), None);
+}

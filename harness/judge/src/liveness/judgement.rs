@@ -58,8 +58,8 @@ impl Liveness {
     fn without_promise(&self) -> Option<CheckOutcome> {
         let (conditions, recovery_limit) = (&self.conditions, self.conditions.recovery_limit?);
         let follows_fault = |it: &Outage| {
-            let mut faults = conditions.impairments_during(&(0..it.period.during.end));
-            faults.next().is_some()
+            let so_far = 0..it.period.during.end;
+            conditions.impairments_during(&so_far).next().is_some()
         };
         // A system whose recovery limit was raised has said that it is slow after faults.
         let is_slow = u128::from(recovery_limit) > DEFAULT_LIMIT.as_nanos();
