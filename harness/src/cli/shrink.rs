@@ -24,7 +24,7 @@ use crate::plan::variables::{by_name, split};
 use crate::plan::{Plan, TestCaseStep, data_loss};
 use crate::reproduce::replay::Original;
 use crate::reproduce::shrink::{self, Options, Shrinking, Shrunk, Tally, Totals, history};
-use crate::reproduce::small_run;
+use crate::reproduce::{small_run, stored_plan};
 use crate::run::progress::{self, OnInterrupt};
 use crate::search::hunt;
 use crate::simulate::{Simulation, scenario_file, silence_panics};
@@ -234,7 +234,7 @@ fn text_of_history(
 }
 
 fn of_run(arguments: &Arguments) -> Result<Verdict, Failure> {
-    let plan = Plan::read(&RunFile::Plan.of(&arguments.what)).map_err(Failure::Usage)?;
+    let (plan, _) = stored_plan::read(&arguments.what).map_err(Failure::Usage)?;
     crate::run::subprocess::use_environment_of(&arguments.what).map_err(Failure::Usage)?;
     let original = Original::read(&arguments.what).map_err(Failure::Usage)?;
     let run = arguments.what.display();

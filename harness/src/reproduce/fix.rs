@@ -10,7 +10,7 @@ use partita_nemesis::fault::Failpoint;
 use serde::Serialize;
 
 use super::shrink::{self, Tally};
-use crate::os::files;
+use crate::os::{checkout, files};
 use crate::plan::Plan;
 use crate::run::cluster::program_fingerprints::sum;
 use crate::run::finish::used_files::{self, UsedFiles};
@@ -32,10 +32,19 @@ pub(super) fn changed_programs(run: &Path) -> BTreeSet<PathBuf> {
         .into_iter()
         .filter_map(|(path, old)| Some((path, old?)));
     let all = BTreeSet::from_iter(named.chain(mapped.into_iter().map(|(path, old)| (path.into(), old))));
+    let origin = (partita_stored_run::open(run).ok()).and_then(|it| it.evidence.origin);
+    let here = |(path, old): (PathBuf, u32)| {
+        let found = (origin.as_ref()).and_then(|it| checkout::file(&path, Some(&it.checkout)));
+        (found.unwrap_or(path), old)
+    };
     let has_changed = |(path, old): &(PathBuf, u32)| {
         path.is_absolute() && path.is_file() && sum(path).is_ok_and(|new| new != *old)
     };
-    all.into_iter().filter(has_changed).map(|it| it.0).collect()
+    all.into_iter()
+        .map(here)
+        .filter(has_changed)
+        .map(|it| it.0)
+        .collect()
 }
 
 /// What runs with many seeds have shown.

@@ -1,6 +1,6 @@
 //! Takes a run that has failed to the person who can mend the bug. As everywhere, what the commands print is in `cli`.
 //!
-//! - [`replay`] runs its plan again. In virtual time, [`exact_replay`] shows that two runs were the same, or where they part.
+//! - [`replay`] runs its [`stored_plan`] again. In virtual time, [`exact_replay`] shows that two runs were the same, or where they part.
 //!   With other programs, it tests a [`fix`].
 //! - [`replay_until`] stops it at a moment, and says what was going on.
 //! - [`shrink`] finds the smallest plan, or the smallest history, that still fails.
@@ -19,4 +19,5 @@ pub(crate) mod replay_until;
 pub(crate) mod shrink;
 pub(crate) mod small_run;
 mod starts;
+pub(crate) mod stored_plan;
 pub(crate) mod unrecorded;

@@ -4,13 +4,14 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_checker::Verdict;
-use partita_stored_run::{RunFile, Summary};
+use partita_stored_run::Summary;
 
 use crate::plan::{Plan, RunRequest};
 use crate::reproduce::confirmation::failed_start;
 use crate::reproduce::exact_replay::{self, Parting};
 use crate::reproduce::fix::{self, Fix};
-use crate::run::job::{Job, Source};
+use crate::reproduce::stored_plan;
+use crate::run::job::Job;
 use crate::run::subprocess::{self, FinishedRun};
 use crate::verdict::failure::Failure;
 
@@ -70,13 +71,12 @@ pub(crate) fn replay(
     let run = super::small_run::find(&run)
         .filter(|_| !changed.is_empty())
         .unwrap_or(run);
-    let file = RunFile::Plan.of(&run);
-    let plan = Plan::read(&file).map_err(Failure::Usage)?;
+    let (plan, source) = stored_plan::read(&run).map_err(Failure::Usage)?;
     subprocess::use_environment_of(&run).map_err(Failure::Usage)?;
     let original = Original::read(&run).map_err(Failure::Usage)?;
     let was_invalid = original.as_ref().is_some_and(|it| it.verdict == Verdict::Invalid);
     let job = Job {
-        source: Source::PlanFile(file),
+        source,
         once: true,
         // Each is compared with the original instead, for which its messages must stay.
         keep_data: plan.virtual_time,

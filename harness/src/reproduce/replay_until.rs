@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context;
 use partita_history::{FaultOutcome, FaultPhase, History, Operation, Outcome, clock, counted};
+use partita_stored_run::EndReason;
 use partita_stored_run::hit::{Hit, Message, What};
-use partita_stored_run::{EndReason, RunFile};
 
-use crate::plan::{Plan, Until};
+use crate::plan::Until;
 use crate::reproduce::exact_replay;
 use crate::run::finish::message_diagram;
-use crate::run::job::{Job, Source};
+use crate::run::job::Job;
 use crate::run::observe::hits;
 use crate::run::subprocess::{self, FinishedRun};
 use crate::run::virtual_time::timed_logs;
@@ -50,8 +50,7 @@ type Event = (i64, Turn, String);
 pub(crate) fn replay_until(run: &Path, until: Until, runs_dir: &Path) -> Result<Stopped, Failure> {
     // `latest` will soon point to another run.
     let original = run.canonicalize().unwrap_or_else(|_| run.to_owned());
-    let file = RunFile::Plan.of(&original);
-    let plan = Plan::read(&file).map_err(Failure::Usage)?;
+    let (plan, source) = super::stored_plan::read(&original).map_err(Failure::Usage)?;
     if !plan.virtual_time {
         return Err(usage!(
             "`{}` ran in real time, and --until needs a run with --virtual-time",
@@ -60,7 +59,7 @@ pub(crate) fn replay_until(run: &Path, until: Until, runs_dir: &Path) -> Result<
     }
     subprocess::use_environment_of(run).map_err(Failure::Usage)?;
     let job = Job {
-        source: Source::PlanFile(file),
+        source,
         once: true,
         keep_data: true,
         until: Some(until),

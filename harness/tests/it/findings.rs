@@ -142,6 +142,33 @@ fn project(home: &Path) {
 }
 
 #[test]
+fn a_run_tests_the_checkout_in_which_it_is_replayed() {
+    let (_turn, home) = (turn(), Folder::new());
+    if lacks_python() {
+        return;
+    }
+    let [first, second] = ["first", "second"].map(|it| home.path().join(it));
+    for checkout in [&first, &second] {
+        fs::create_dir(checkout).unwrap();
+        project(checkout);
+    }
+    let options = "--nodes 1 --nemesis none --workload plain-register --time-limit 1s --rate 100 --min-ok 1 --operation-timeout 60s";
+    let found = output(
+        &first,
+        &format!("run mykv/mykv.toml {options} --runs-dir ../runs"),
+    );
+    assert_eq!(found.status.code(), Some(1), "{}", printed(&found));
+    fs::remove_file(first.join("mykv/bug")).unwrap();
+    let replay = |checkout: &Path| output(checkout, "replay ../runs/latest --times 1");
+    let again = replay(&second);
+    assert_eq!(again.status.code(), Some(1), "{}", printed(&again));
+    fs::remove_dir_all(first).unwrap();
+    fs::remove_file(second.join("mykv/bug")).unwrap();
+    let fixed = replay(&second);
+    assert_eq!(fixed.status.code(), Some(0), "{}", printed(&fixed));
+}
+
+#[test]
 fn a_finding_outlasts_other_options_and_another_checkout_until_it_is_probably_fixed() {
     let (_turn, home) = (turn(), Folder::new());
     if lacks_python() {

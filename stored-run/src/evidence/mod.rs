@@ -12,6 +12,7 @@ mod settling;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::path::PathBuf;
 
 use partita_checker::Analysis;
 use partita_target::{MessageStats, Remark};
@@ -33,6 +34,9 @@ pub struct Evidence {
     pub format: u32,
     pub extent: Extent,
     pub run: Identity,
+    /// A simulated run has that in its scenario.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
     pub expected: Expected,
     /// What the cluster got before each key. Results may have it too.
     pub key_prefix: String,
@@ -93,6 +97,15 @@ pub struct Identity {
     pub time_zero_us: Option<i64>,
     /// Sentences for the report. Nothing may depend on them.
     pub facts: BTreeMap<String, String>,
+}
+
+/// Where a run was started, so that it can be repeated in another checkout.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Origin {
+    /// The working directory.
+    pub checkout: PathBuf,
+    /// The absolute path of the definition, with its variant.
+    pub definition: Option<String>,
 }
 
 /// The time in which clients worked under faults.

@@ -2,9 +2,10 @@
 
 use partita_history::History;
 use partita_nemesis::Cluster;
-use partita_stored_run::evidence::{Conditions, Evidence, Extent, Impairment, Load, Recovery};
+use partita_stored_run::evidence::{Conditions, Evidence, Extent, Impairment, Load, Origin, Recovery};
 
 use super::teardown;
+use crate::os::checkout;
 use crate::plan::Plan;
 use crate::run::cluster::setup::RunContext;
 use crate::run::observe::impairments;
@@ -22,11 +23,21 @@ pub(crate) fn begin(run: &RunContext<'_>) -> anyhow::Result<()> {
     let evidence = Evidence {
         extent: Extent::Unfinished,
         run: run.identity(None),
+        origin: origin(run.plan),
         expected: run.plan.expected(&History::default()),
         recovery: Recovery::unfinished(None),
         ..Evidence::default()
     };
     Ok(evidence.write(&run.directory)?)
+}
+
+fn origin(plan: &Plan) -> Option<Origin> {
+    let named = Some(plan.target_as_named()).filter(|it| partita_targets::is_definition(it));
+    let absolute = |named| std::path::absolute(named).ok()?.to_str().map(str::to_owned);
+    Some(Origin {
+        checkout: checkout::current()?,
+        definition: named.and_then(absolute),
+    })
 }
 
 /// Completes the evidence. Returns the history, which must be complete.
