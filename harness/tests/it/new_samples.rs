@@ -172,7 +172,7 @@ fn the_host_sample_is_a_traced_raft_whose_only_bug_is_its_switch() {
         output
     };
     call(0, "new toy --from host");
-    let seeds = partita_skip::sample_size(100);
+    let seeds = partita_skip::sample_size(200);
     let passed = json(&call(0, &format!("simulate toy/toy.toml --json --seeds {seeds}")));
     assert!(passed["counts"]["elections"].as_u64() > passed["seeds"].as_u64());
     let not_tested = passed["not_tested"].to_string();

@@ -73,7 +73,8 @@ class Replica:
             case "ack", "leader":
                 self.count_ack(sender, message["last"])
             case "refuse", "leader":
-                self.sent[sender] = message["resend_after"]
+                # Several refusals may come between two heartbeats, and the one that goes back furthest counts.
+                self.sent[sender] = min(self.sent[sender], message["resend_after"])
 
     # YOUR LIBRARY: propose the command, keep `request`, and answer it when the command is applied. Answer `fail` only
     # if the request certainly has no effect, now or later.

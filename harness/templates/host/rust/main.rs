@@ -212,7 +212,8 @@ impl Replica {
             ) => self.follow(from, prev, entries, commit),
             (Message::Ack { last }, Role::Leader) => self.count_ack(from, last),
             (Message::Refuse { resend_after }, Role::Leader) => {
-                self.sent.insert(from, resend_after);
+                // Several refusals may come between two heartbeats, and the one that goes back furthest counts.
+                self.sent.insert(from, resend_after.min(self.sent[&from]));
             }
             _ => {}
         }
