@@ -120,9 +120,6 @@ fn load(
     let mut run = verdict_only(directory, &summary);
     let loaded = partita_stored_run::load_judged(directory, summary, history).map(|it| run = it);
     attempt(loaded.context("the report has nothing but the verdict"))?;
-    if let Some(note) = partita_reports::no_failover(&run).filter(|_| !run.evidence.expected.is_simulated) {
-        run.summary.facts.insert("failover".to_owned(), note);
-    }
     Ok((run, findings))
 }
 

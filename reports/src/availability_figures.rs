@@ -29,7 +29,12 @@ pub struct Availability {
 /// Measures the availability of a run up to `until_ns`.
 pub fn availability(run: &Run, until_ns: u64) -> Availability {
     let (all, writes) = all_and_write_outages(&run.summary.checks, &run.history, until_ns, u64::MAX);
-    let led = crate::leadership::leadership(run, &Timeline::of_run(run), until_ns);
+    let led = partita_stored_run::leadership::leadership(
+        &run.summary,
+        &run.history,
+        &Timeline::of_run(run),
+        until_ns,
+    );
     Availability {
         longest_without_success_ns: all.longest_ns,
         longest_without_write_ns: writes.map(|writes| writes.longest_ns),

@@ -1,7 +1,7 @@
 //! The first sentences of a report: what happened, and how much of it.
 
 use partita_checker::{Analysis, Anomaly, AnomalyKind, Verdict};
-use partita_stored_run::{CRASH, EndReason};
+use partita_stored_run::EndReason;
 
 use crate::cause::confidence;
 use crate::display;
@@ -32,7 +32,8 @@ impl Headline {
         let crash = run
             .summary
             .facts
-            .get(CRASH)
+            .crash
+            .as_ref()
             .filter(|_| check.checker == "processes");
         let is_main = run.main_check().is_some_and(|it| std::ptr::eq(it, check));
         let step = match crash {
@@ -90,7 +91,7 @@ impl Headline {
         let crash = run
             .main_check()
             .filter(|it| it.checker == "processes")
-            .and(run.summary.facts.get(CRASH))
+            .and(run.summary.facts.crash.as_ref())
             .map(|it| run.sentence(it));
         let title = crash.as_deref().or(title);
         let text = match run.main_anomaly() {

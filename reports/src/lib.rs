@@ -3,7 +3,7 @@
 //! From the bottom up:
 //!
 //! - A [`Report`] is a loaded run with the findings of its checks. [`write_loaded`] puts the reports into the run's directory.
-//! - Analysis. `leadership`: when nobody led. [`availability()`], `missing_failover`: how much a run shows.
+//! - Analysis. [`availability()`]: how much a run shows.
 //!   `anomaly_context`: the state of the nodes during an anomaly. `item_table`: the items of a set or queue.
 //!   `cause`: which faults are shown to matter, and what they hit.
 //! - Text. `display`, `anomaly_op_labels`, `transaction_labels`, `headline`: wording that all formats share. [`markup`]: all escaping,
@@ -31,10 +31,8 @@ mod html;
 mod item_table;
 mod junit;
 pub mod junit_xml;
-mod leadership;
 mod markdown;
 pub mod markup;
-mod missing_failover;
 mod operators_steps;
 mod report;
 mod run_words;
@@ -50,7 +48,6 @@ pub use availability_figures::{Availability, Leadership, availability, leadershi
 pub use html::html;
 pub use junit::junit;
 pub use markdown::markdown;
-pub use missing_failover::no_failover;
 pub use report::Report;
 pub use save_reports::{write, write_loaded};
 pub use svg::{order, svg};

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use partita_checker::{Analysis, Anomaly, Severity, Verdict};
-use partita_stored_run::{Run, STACK, Summary};
+use partita_stored_run::{Run, Summary};
 
 use crate::anomaly_context;
 use crate::cause::confidence::cause_confidence;
@@ -12,7 +12,6 @@ use crate::display;
 use crate::headline::{self, Headline};
 use crate::item_table::{self, ItemTable, Line};
 use crate::markup::{escape_markdown as plain, fence};
-use crate::missing_failover::failover_note;
 use crate::report::Report;
 use crate::run_words::RunWords;
 
@@ -49,12 +48,13 @@ fn render(run: &Report<'_>) -> String {
         paragraph(&mut out, &run.sentence(&why));
     }
     paragraph(&mut out, &Headline::of(run).whole());
-    for note in failover_note(run, run.timeline()).iter().chain(&run.all_notes()) {
+    for note in summary.facts.missing_failover.iter().chain(&run.all_notes()) {
         paragraph(&mut out, note);
     }
     if let Some(stack) = summary
         .facts
-        .get(STACK)
+        .stack
+        .as_ref()
         .filter(|_| run.verdict() == Verdict::Invalid)
     {
         let stack = Vec::from_iter(stack.lines().map(display::printable)).join("\n");
@@ -84,7 +84,7 @@ fn render(run: &Report<'_>) -> String {
         let _ = write!(out, "Reproduce:\n\n{fence}sh\n{command}\n{fence}\n\n");
     }
     counts(&mut out, summary);
-    for (name, text) in summary.figures() {
+    for (name, text) in summary.facts.figures() {
         paragraph(&mut out, &format!("{}: {text}.", display::capitalized(name)));
     }
     for (name, text) in run.check_figures() {

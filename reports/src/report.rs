@@ -8,7 +8,7 @@ use partita_checker::findings::{Findings, SqlTestCase};
 use partita_checker::{Analysis, Anomaly, Verdict};
 use partita_stored_run::cause::CauseFiles;
 use partita_stored_run::timeline::Timeline;
-use partita_stored_run::{LoadError, Run, RunFile, Summary, WARNINGS};
+use partita_stored_run::{LoadError, Run, RunFile, Summary};
 
 use crate::display;
 use crate::run_words::RunWords;
@@ -138,11 +138,8 @@ impl<'a> Report<'a> {
                 RunFile::Nodes.name()
             )
         });
-        let warnings = WARNINGS
-            .iter()
-            .filter_map(|&name| self.run.summary.facts.get(name));
-        warnings
-            .map(|it| self.run.sentence(it))
+        (self.run.summary.facts.warnings())
+            .map(|it| self.run.sentence(it.1))
             .chain(self.missed_defect())
             .chain(gaps)
             .chain(crate::operators_steps::note(&self.run.history))

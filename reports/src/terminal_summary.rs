@@ -7,14 +7,13 @@ use std::fmt::Write as _;
 use partita_checker::{Analysis, Model, Severity, Verdict};
 
 pub use self::screen::Screen;
-use partita_stored_run::{Run, RunFile, STACK, times};
+use partita_stored_run::{Run, RunFile, times};
 
 use crate::anomaly_context;
 use crate::cause::confidence::cause_confidence;
 use crate::display;
 use crate::headline::{self, Headline};
 use crate::item_table;
-use crate::missing_failover::failover_note;
 use crate::report::Report;
 use crate::run_words::RunWords;
 
@@ -189,15 +188,15 @@ fn head(page: &mut Sheet, run: &Report<'_>) {
 }
 
 fn explanation(page: &mut Sheet, run: &Report<'_>, is_verbose: bool) {
-    // Not with the verdict, which is printed before the nodes' logs are read.
-    if let Some(note) = failover_note(run, run.timeline()) {
-        page.paragraph(&note, 2);
+    if let Some(note) = &run.summary.facts.missing_failover {
+        page.paragraph(note, 2);
         page.gap();
     }
     if let Some(stack) = run
         .summary
         .facts
-        .get(STACK)
+        .stack
+        .as_ref()
         .filter(|_| run.verdict() == Verdict::Invalid)
     {
         // A CI's log takes a line that begins with `::` for a command, also behind blanks.
@@ -286,7 +285,7 @@ fn operations(page: &mut Sheet, run: &Report<'_>) {
 }
 
 fn figures(page: &mut Sheet, run: &Report<'_>) {
-    for (name, text) in run.summary.figures() {
+    for (name, text) in run.summary.facts.figures() {
         page.fact(name, text);
     }
     for (name, text) in run.check_figures() {
@@ -369,7 +368,7 @@ fn foot(page: &mut Sheet, run: &Report<'_>, with_evidence: bool) {
         let report = RunFile::Report.of(&run.directory);
         page.whole("report", &report.display().to_string());
     }
-    for (name, text) in run.summary.evidence().filter(|_| with_evidence) {
+    for (name, text) in run.summary.facts.evidence().filter(|_| with_evidence) {
         page.fact(name, text);
     }
     if !run.summary.command.is_empty() {

@@ -4,8 +4,9 @@
 //! - Opening. [`open()`] verifies a directory against that list, and the [`upgrade`] turns an old or killed run into today's form. [`load`]
 //!   also reads the large files, into a [`Run`].
 //! - What was seen: the [`evidence`], the [`node_record`], [`resources`], [`traffic`], and each [`hit`] of a fault.
-//! - What was judged: the [`Summary`], which is `verdict.json`, with its [`Details`] and its list of [`Promise`]s.
-//! - What both the judge and the reports derive from a run: [`measures`], the [`timeline`], [`groups`] and [`history_queries`].
+//! - What was judged: the [`Summary`], which is `verdict.json`, with its [`Facts`], its [`Details`] and its list of [`Promise`]s.
+//! - What both the judge and the reports derive from a run: [`measures`], the [`timeline`], the [`leadership`], [`cuts`], [`groups`] and
+//!   [`history_queries`].
 //! - Leaving. [`export()`] copies a run without its [`secrets`], and [`remove()`] deletes only what Partita has made.
 
 #![expect(
@@ -17,16 +18,19 @@ pub mod cause;
 mod check_kinds;
 pub mod compression;
 pub mod crash_between;
+pub mod cuts;
 mod details;
 pub mod diagram;
 mod error;
 pub mod evidence;
 mod export;
+mod facts;
 pub mod fault_names;
 mod findings;
 pub mod groups;
 pub mod history_queries;
 pub mod hit;
+pub mod leadership;
 mod load_run;
 pub mod log_times;
 pub mod log_timestamps;
@@ -57,6 +61,7 @@ pub use check_kinds::{CheckKind, EndReason};
 pub use details::{BrokenInvariant, Details, LongestOutages, ReachedGroups, Traced};
 pub use error::LoadError;
 pub use export::{LeftOut, Why, copy, export};
+pub use facts::*;
 pub use load_run::{load, load_judged};
 pub use manifest::seal;
 pub use open::{StoredRun, history, looks_like_run, open, verdict};

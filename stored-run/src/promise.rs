@@ -109,7 +109,7 @@ impl Summary {
         }
         let undone = self.not_exercised.iter();
         all.extend(undone.map(|it| promise(CheckKind::Exercised.name(), Standing::NotTested, it)));
-        all.extend((self.stored_gaps()).map(|(check, what)| promise(check, Standing::NotPromised, what)));
+        all.extend((self.facts.gaps.iter()).map(|(check, what)| promise(check, Standing::NotPromised, what)));
         all
     }
 

@@ -6,9 +6,6 @@ use crate::groups::named;
 use crate::node_record::{Entry, Event, NodeRecord};
 use crate::{Metric, Run};
 
-/// The fact that says which group that is.
-pub const SHOWN: &str = "group shown";
-
 /// The group of the first violation that has one, and the others that it has hit.
 pub fn of_violation(run: &Run) -> Vec<String> {
     let mut all = run.summary.violations.iter().map(|it| it.groups.clone());
@@ -65,7 +62,7 @@ pub fn narrow(mut run: Run) -> Run {
         "roles, terms and positions are those of {}",
         named([&part.header.group])
     );
-    run.summary.facts.insert(SHOWN.into(), text);
+    run.summary.facts.shown_group = Some(text);
     run.metrics = part.entries.into_iter().filter_map(metric).collect();
     run
 }

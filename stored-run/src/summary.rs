@@ -8,72 +8,11 @@ use partita_checker::{Analysis, Verdict};
 use serde::{Deserialize, Serialize};
 
 use crate::measures::FaultTally;
-use crate::{Details, Listed};
+use crate::{Details, Facts, Listed};
 
 /// The version of every JSON form: `verdict.json`, `run --json`, `check --json`. It grows when a member changes its
 /// meaning or goes away; members may be added at any time.
 pub const FORMAT: u32 = 1;
-
-/// The names of the [facts](Summary::facts) that reports show beside the verdict.
-pub const FIGURES: [&str; 3] = ["availability", "messages", "stable after"];
-
-/// The fact that says where the nodes' diagnostics are.
-pub const DIAGNOSTICS: &str = "diagnostics";
-/// The fact that says where the nodes' data is as a crash left it, and which crash that was.
-pub const DISK_AT_CRASH: &str = "disk at crash";
-/// The fact of a run that shrinking has kept: its steps, one on each line.
-pub const SHRUNK_STEPS: &str = "shrunk steps";
-
-/// The name of the fact that holds the time on the run's clock at which clients were told to stop, as `12345 ms`.
-pub const LOAD_ENDED: &str = "load ended";
-/// The fact that tells the longest outage of a healthy majority.
-pub const OUTAGE: &str = "outage";
-/// The facts that point out what is no violation, and what the user should know all the same. They are shown with the verdict.
-pub const WARNINGS: [&str; 10] = [
-    LAG,
-    STRAY_FILES,
-    CONTROL,
-    MACHINE,
-    EXCUSED_EXITS,
-    LONG_OUTAGE,
-    STANDSTILL,
-    DEPOSITIONS,
-    LEAK,
-    LONG_LOGS,
-];
-pub const CONTROL: &str = "control";
-pub const LAG: &str = "lagging node";
-pub const STRAY_FILES: &str = "files outside the data directory";
-pub const MACHINE: &str = "machine stood still";
-pub const EXCUSED_EXITS: &str = "excused exits";
-pub const LONG_LOGS: &str = "long logs";
-pub const LONG_OUTAGE: &str = "long outage";
-pub const STANDSTILL: &str = "replica stands still";
-pub const DEPOSITIONS: &str = "unstable leader";
-pub const LEAK: &str = "possible leak";
-/// The fact with the function and the message of the first crash.
-pub const CRASH: &str = "crash";
-/// The fact with the most frequent error of the functions and clients that hardly ever succeeded, and its count.
-pub const MOST_FREQUENT_ERROR: &str = "most frequent error";
-/// The fact with the stack trace of the first crash.
-pub const STACK: &str = "stack";
-/// The fact of a run whose plan is the result of shrinking.
-pub const SHRUNK_PLAN: &str = "shrunk plan";
-
-/// The fact of a run whose work may still have been in flight at its final reads.
-pub const NOT_SETTLED: &str = "not settled";
-/// The fact of a run that says why what its last reads lack may only be late.
-pub const NOT_CONVERGED: &str = "not converged";
-
-/// The fact that names a failed recovery.
-pub const NOT_RECOVERED: &str = "not recovered";
-/// The fact that holds the wall-clock time at the start of the run. [`Summary::time_zero_us`] has the same as a number.
-pub const TIME_ZERO: &str = "time zero";
-/// The fact that holds the time on the run's clock at which the final reads began, as `12345 ms`.
-pub const FINAL_READS_BEGAN: &str = "final reads began";
-
-/// The start of the name of each fact that says what a pass does not cover. The rest is the subject, as in `not checked: replicas`.
-const GAP: &str = "not checked: ";
 
 /// `verdict.json`: the verdict of a run, and what it tested.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -125,8 +64,8 @@ pub struct Summary {
     pub snapshots_installed: Option<u64>,
     /// The result of each check.
     pub checks: Vec<Analysis>,
-    /// Further facts of the run (versions, settings, times), by name.
-    pub facts: BTreeMap<String, String>,
+    /// Further facts of the run (versions, settings, times).
+    pub facts: Facts,
     /// How long each phase of the run took, in the order in which they began. Some overlap.
     pub phases: Vec<Phase>,
     /// What the checks have found, in the order of time. A simulation and a bare history list none.
@@ -190,32 +129,16 @@ impl Summary {
 
     /// Records something that a pass does not cover.
     pub fn add_gap(&mut self, subject: &str, what: &str) {
-        let gaps = self.facts.entry(format!("{GAP}{subject}")).or_default();
+        let gaps = self.facts.gaps.entry(subject.to_owned()).or_default();
         if !gaps.contains(what) {
             gaps.push_str(if gaps.is_empty() { "" } else { "; " });
             gaps.push_str(what);
         }
     }
 
-    /// What a pass does not cover, by subject.
-    pub(crate) fn stored_gaps(&self) -> impl Iterator<Item = (&str, &str)> {
-        let facts = self.facts.iter();
-        facts.filter_map(|(name, what)| Some((name.strip_prefix(GAP)?, what.as_str())))
-    }
-
-    /// The [`FIGURES`] that the run has, and its longest outage, by name.
-    pub fn figures(&self) -> impl Iterator<Item = (&'static str, &String)> {
-        FIGURES
-            .into_iter()
-            .chain([OUTAGE])
-            .filter_map(|name| Some((name, self.facts.get(name)?)))
-    }
-
-    /// The facts that point to files with more evidence, by name.
-    pub fn evidence(&self) -> impl Iterator<Item = (&'static str, &String)> {
-        [DIAGNOSTICS, DISK_AT_CRASH]
-            .into_iter()
-            .filter_map(|name| Some((name, self.facts.get(name)?)))
+    /// The result of the workload's model; none if the history was not checked.
+    pub fn model_check(&self) -> Option<&Analysis> {
+        self.checks.iter().find(|it| !it.model.is_empty())
     }
 
     /// Why a pass is weak, and what to change; none for a strong pass and for any other verdict.
@@ -223,7 +146,7 @@ impl Summary {
         let tested = self.tested.as_ref().filter(|tested| tested.weakly)?;
         (self.verdict == Verdict::Valid).then(|| {
             // The remedies are options of a run's load. `check` has none, and none helps a system that could serve and does not.
-            let may_help = tested.asked_ms > 0 && !self.facts.contains_key(LONG_OUTAGE);
+            let may_help = tested.asked_ms > 0 && self.facts.long_outage.is_none();
             match weak_pass_advice::remedy(self, tested).filter(|_| may_help) {
                 Some(remedy) => format!("{}. To test more, {remedy}", tested.why.join(", ")),
                 None => tested.why.join("; "),

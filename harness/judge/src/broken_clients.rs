@@ -9,12 +9,7 @@ use std::path::Path;
 use partita_checker::Verdict;
 use partita_history::{Cause, History, Operation, Outcome, counted};
 use partita_stored_run::evidence::{Evidence, Extent};
-use partita_stored_run::{EndReason, MOST_FREQUENT_ERROR, Summary};
-
-const UNCLEAR: &str = "answers not understood";
-const STDERR: &str = "end of the clients' standard error";
-/// The facts that are also printed on the terminal.
-pub const FACTS: [&str; 3] = [UNCLEAR, MOST_FREQUENT_ERROR, STDERR];
+use partita_stored_run::{EndReason, Facts, Summary};
 
 /// How much of a client program's standard error is shown.
 const STDERR_LINES: usize = 15;
@@ -61,13 +56,8 @@ pub fn never_succeeded(evidence: &Evidence, history: &History) -> BTreeSet<u64> 
 }
 
 /// The facts that say how many answers were not understood, and give the errors of clients that got nowhere.
-pub(super) fn diagnose(
-    summary: &Summary,
-    evidence: &Evidence,
-    history: &History,
-    run: &Path,
-) -> Vec<(&'static str, String)> {
-    let mut facts = Vec::new();
+pub(super) fn diagnose(summary: &Summary, evidence: &Evidence, history: &History, run: &Path) -> Facts {
+    let mut facts = Facts::default();
     let is_unclear = |operation: &Operation| operation.error.and_then(Cause::of) == Some(Cause::Unclear);
     let mut unclear = history.operations().filter(is_unclear);
     if let Some(first) = unclear.next() {
@@ -77,7 +67,7 @@ pub(super) fn diagnose(
             first.f,
             first.error.unwrap_or_default()
         );
-        facts.push((UNCLEAR, text));
+        facts.unclear_answers = Some(text);
     }
 
     // A load that was cut short had no time to succeed.
@@ -98,8 +88,7 @@ pub(super) fn diagnose(
     let stuck = stuck.filter(|operation| operation.f != partita_history::object::CRASH);
     let error = most_frequent(stuck.filter_map(|operation| operation.error));
     if error.is_some() || summary.operations.is_empty() {
-        facts.extend(error.map(|error| (MOST_FREQUENT_ERROR, error)));
-        facts.extend(client_stderr(run).map(|text| (STDERR, text)));
+        (facts.most_frequent_error, facts.client_stderr) = (error, client_stderr(run));
     }
     facts
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 use partita_checker::findings::{Fate, Findings};
 use partita_history::{History, Outcome, counted, object};
 use partita_stored_run::evidence::Evidence;
-use partita_stored_run::{FIGURES, FORMAT, RunFile};
+use partita_stored_run::{FORMAT, Facts, RunFile};
 use partita_target::MessageCounts;
 use serde::{Deserialize, Serialize};
 
@@ -95,8 +95,8 @@ impl Figures {
         partita_stored_run::read_json(&RunFile::Figures.of(run)).ok()?
     }
 
-    /// The figures in words, by the names under which reports show them.
-    pub(crate) fn facts(&self) -> impl Iterator<Item = (String, String)> {
+    /// The figures in words.
+    pub(crate) fn facts(&self) -> Facts {
         let availability = self.availability.map(|it| it.describe());
         let messages = self.messages.map(|Messages { all, servers, .. }| {
             let per_op = servers
@@ -110,14 +110,18 @@ impl Figures {
                 servers.sent, servers.received
             )
         });
-        let latency = self.stable_latency.map(|it| {
+        let stable_latency = self.stable_latency.map(|it| {
             format!(
                 "median {} ms, 95 % {} ms, 99 % {} ms, maximum {} ms",
                 it.median_ms, it.p95_ms, it.p99_ms, it.max_ms
             )
         });
-        let texts = FIGURES.into_iter().zip([availability, messages, latency]);
-        texts.filter_map(|(name, text)| Some((name.to_owned(), text?)))
+        Facts {
+            availability,
+            messages,
+            stable_latency,
+            ..Facts::default()
+        }
     }
 }
 

@@ -7,7 +7,8 @@
 //! - [`checks`] judges all the rest. [`cluster`] and [`liveness`] read the record of the nodes for it, and the [`trace_file`].
 //! - [`violations`] puts what the checks have found into the order of time, and says what can have caused what.
 //! - [`gossip_stats`] and [`work_in_flight`] say what parts of the evidence mean.
-//! - [`remarks`], [`lints`], [`lagging_reads`], [`broken_clients`], [`expiring_keys`] and [`actual_message_latency`] advise the user, and decide nothing.
+//! - [`remarks`], [`lints`], [`lagging_reads`], [`broken_clients`], [`expiring_keys`], [`missing_failover`] and
+//!   [`actual_message_latency`] advise the user, and decide nothing.
 //! - [`verdict`] joins the results of all checks, and [`triage`] tells which violations are one bug.
 
 #![expect(
@@ -33,6 +34,7 @@ pub mod lagging_reads;
 pub mod late_work;
 mod lints;
 pub mod liveness;
+mod missing_failover;
 pub mod remarks;
 mod replies;
 pub mod rewinds;
@@ -53,12 +55,11 @@ use partita_stored_run::evidence::expected::Expected;
 use partita_stored_run::evidence::{Doubt, Evidence, Extent, Identity};
 use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::{
-    CheckKind, CheckResults, Details, EndReason, LAG, LongestOutages, ReachedGroups, RunFile, Site,
+    CheckKind, CheckResults, Details, EndReason, Facts, LongestOutages, ReachedGroups, RunFile, Site,
     StoredRun, Summary,
 };
 
 pub use self::checks::ran_as_planned::shortfalls;
-pub use self::checks::stored_results::FACT as STORED_RESULTS;
 pub use self::checks::unfinished::DID_NOT_END;
 use self::checks::{Case, Measured};
 use self::gossip_stats::{Figures, StableLatency};
@@ -97,13 +98,18 @@ pub fn judge(
         // Items of a user's check may have latencies too, which the thresholds don't mean.
         let mut of_sets = (findings.iter().zip(&checkers.models)).filter(|it| it.1.name == "eventual-set");
         let latency = of_sets.find_map(|(found, _)| StableLatency::of(found));
-        let measured = Measured::of(run, evidence, history, &analyses, latency)?;
+        let record = NodeRecord::read(run)?;
+        let measured = Measured::of(run, evidence, (history, &record), &analyses, latency)?;
         let (mut summary, doubts) = checks::decide(&Case {
             evidence,
             history,
             of_history: &analyses,
             measured: &measured,
         });
+        // Whether a simulation has seen a failover is said of all its seeds.
+        if !evidence.expected.is_simulated {
+            summary.facts.missing_failover = missing_failover::note(&summary, history, &record);
+        }
         let figures = measured.figures.clone();
         summary.details = details(evidence, measured);
         let judgement = Judgement {
@@ -136,15 +142,11 @@ pub fn judge(
     judgement.summary = with_violations(summary, evidence);
     (judgement.findings, judgement.witnesses) = (explained.findings, explained.witnesses);
     // The authors of our own adapters know how their systems read.
-    let lagging = lagging_reads::node(&judgement.summary.checks[0], history)
-        .filter(|_| evidence.expected.is_definition);
-    let lag = lagging.map(|node| (LAG, lagging_reads::sentence(node)));
-    Ok(judgement.with_facts(|it| {
-        Vec::from_iter(
-            lints::facts(it, history, checkers.registry)
-                .into_iter()
-                .chain(lag),
-        )
+    let of_model = (judgement.summary.model_check()).filter(|_| evidence.expected.is_definition);
+    let lagging_node = of_model.and_then(|it| lagging_reads::node(it, history).map(lagging_reads::sentence));
+    Ok(judgement.with_facts(|it| Facts {
+        lagging_node,
+        ..lints::facts(it, history, checkers.registry)
     }))
 }
 
@@ -270,10 +272,9 @@ pub fn untested(run: Identity, why: String) -> Summary {
 }
 
 impl Judgement {
-    fn with_facts(mut self, facts: impl FnOnce(&Summary) -> Vec<(&'static str, String)>) -> Judgement {
-        for (name, text) in facts(&self.summary) {
-            self.summary.facts.entry(name.to_owned()).or_insert(text);
-        }
+    /// Adds the facts that it lacks.
+    fn with_facts(mut self, facts: impl FnOnce(&Summary) -> Facts) -> Judgement {
+        self.summary.facts = facts(&self.summary).and(self.summary.facts);
         self
     }
 

@@ -2,18 +2,18 @@
 
 use partita_checker::{AnomalyKind, Finding, FindingKind, Model, Options, Verdict};
 use partita_history::{History, Outcome};
-use partita_stored_run::Summary;
+use partita_stored_run::{Facts, Summary};
 
-use super::remarks::{DOUBT, HINT};
 use crate::history::Registry;
 
 const UNDONE: &str = "Many stores show a write before its fsync ends, and promise only what they have acknowledged. If this one \
                       does, give its definition `durability = \"acknowledged\"` under [run].";
 
 /// The linter's findings, for a run whose violations are explained.
-pub(super) fn facts(summary: &Summary, history: &History, registry: Registry) -> Vec<(&'static str, String)> {
-    let (check, mut facts) = (&summary.checks[0], Vec::new());
-    let Some(model) = Model::by_name(&check.model) else {
+pub(super) fn facts(summary: &Summary, history: &History, registry: Registry) -> Facts {
+    let mut facts = Facts::default();
+    let Some((check, model)) = (summary.model_check()).and_then(|it| Some((it, Model::by_name(&it.model)?)))
+    else {
         return facts;
     };
     let mut findings = partita_checker::lint(history, model, &Options::default());
@@ -33,11 +33,11 @@ pub(super) fn facts(summary: &Summary, history: &History, registry: Registry) ->
     });
     if !findings.is_empty() {
         let texts = findings.iter().map(|it| format!("{}: {}", it.kind, it.text));
-        facts.push(("about the test", Vec::from_iter(texts).join(" ")));
+        facts.note("about the test", Vec::from_iter(texts).join(" "));
     }
     let kinds = Vec::from_iter(check.anomalies.iter().map(|it| it.kind()));
     if check.model == "ordered-map" && kinds.contains(&AnomalyKind::SeenWriteUndone) {
-        facts.push((HINT, UNDONE.to_owned()));
+        facts.hint = Some(UNDONE.to_owned());
     }
     findings.retain(|finding| may_explain(finding, history, &kinds));
     if check.model == "eventual-queue" && kinds.contains(&AnomalyKind::LostItem) {
@@ -49,7 +49,7 @@ pub(super) fn facts(summary: &Summary, history: &History, registry: Registry) ->
         && summary.verdict == Verdict::Invalid
         && !is_built_in
     {
-        facts.push((DOUBT, finding.text.clone()));
+        facts.doubt_of_clients = Some(finding.text.clone());
     }
     facts
 }

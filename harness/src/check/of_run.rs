@@ -3,7 +3,7 @@
 use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Model, Verdict, Witness};
 use partita_history::History;
-use partita_stored_run::{CheckKind, OUTAGE, Standing, StoredRun, WARNINGS};
+use partita_stored_run::{CheckKind, Standing, StoredRun};
 
 use super::run_settings::RunSettings;
 use crate::judge::Judgement;
@@ -28,9 +28,11 @@ pub(super) fn judge(run: &StoredRun, history: &History, checkers: &Checkers<'_>)
     let mut summary = judgement.summary;
     partita_stored_run::secrets::recall(&run.directory);
     partita_secrets::known().hide_in(&mut summary);
-    let shown = [OUTAGE, crate::judge::STORED_RESULTS].into_iter().chain(WARNINGS);
-    let shown = shown.filter_map(|name| Some(format!("{name}: {}", summary.facts.get(name)?)));
-    let mut notes = Vec::from_iter(shown);
+    let facts = &summary.facts;
+    let shown = (facts.outage.iter().map(|it| ("outage", it)))
+        .chain(facts.of_earlier_release())
+        .chain(facts.warnings());
+    let mut notes = Vec::from_iter(shown.map(|(name, text)| format!("{name}: {text}")));
     // The figures of liveness are worth a line each.
     let is_only_named = |it: &mut Analysis| {
         it.verdict == Verdict::Valid && ![Outage, ReplicaProgress, StableLeader].contains(&CheckKind::of(it))

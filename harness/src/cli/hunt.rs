@@ -26,7 +26,6 @@ use crate::plan::RunRequest;
 use crate::remote::{Machines, send_results};
 use crate::reproduce::confirmation::{Confirmation, InHunt, Repeat, casts_doubt};
 use crate::reproduce::shrink::Progress as Step;
-use crate::reproduce::{exact_replay, on_ext4};
 use crate::results::listing;
 use crate::results::shards::Shard;
 use crate::results::{Overview, RESULT, markdown};
@@ -435,8 +434,8 @@ fn look_into(
     };
     let confirmed = confirmation.make_later(wanted, |it| status.set_step(it.doing))?;
     hunt.session.control = hunt.session.control.take().or(confirmed.control);
-    for name in exact_replay::FACTS.into_iter().chain([on_ext4::FACT]) {
-        (confirmed.summary.facts.get(name)).inspect(|text| status.line(&format!("{name}: {text}")));
+    for (name, text) in confirmed.summary.facts.of_repeats() {
+        status.line(&format!("{name}: {text}"));
     }
     status.set_step("repeating the violation");
     if finding.is_sorted {

@@ -12,7 +12,7 @@ use partita_checker::Verdict;
 use partita_nemesis::sandbox::{self, EnterError};
 use partita_stored_run::cause::SMALL_PLAN;
 use partita_stored_run::evidence::Identity;
-use partita_stored_run::{RunFile, SHRUNK_PLAN, Summary};
+use partita_stored_run::{RunFile, Summary};
 
 use super::{Failure, config_file, last_run, run_options, say, terminal};
 use crate::judge::gossip_stats::Figures;
@@ -172,7 +172,7 @@ pub(super) fn perform(plan: &Plan, results: &Results<'_>) -> Result<Verdict, Fai
     let mut run = RunContext::new(plan, programs, sandbox, location, began, quiet, on_interrupt)?;
     if plan.is_shrunk {
         run.facts
-            .note(SHRUNK_PLAN, "the smallest that a search has found");
+            .set(|it| it.shrunk_plan = Some("the smallest that a search has found".into()));
     }
     run.ignores_config = config_file::change_runs();
     if let Some(store) = results.store {
@@ -335,7 +335,7 @@ mod tests {
             operations: BTreeMap::from([("write".into(), count)]),
             faults: BTreeMap::from([("kill".into(), kill)]),
             checks: checks.into(),
-            facts: BTreeMap::from([("target version".into(), "1.0".into())]),
+            facts: [("target version", "1.0")].into_iter().collect(),
             tested: Some(Tested {
                 weakly: true,
                 why: vec!["no operation succeeded for 4.5 of 10.0 s".into()],

@@ -180,7 +180,7 @@ mod tests {
         let summary = Summary {
             nodes: ["n1", "n2", "n3"].map(str::to_owned).into(),
             checks: vec![check],
-            facts: [("time zero".to_owned(), "2026-01-01T00:00:00Z".to_owned())].into(),
+            facts: [("time zero", "2026-01-01T00:00:00Z")].into_iter().collect(),
             ..Summary::default()
         };
         file("verdict.json", serde_json::to_string(&summary).unwrap());

@@ -22,9 +22,6 @@ pub(crate) const CRASH_POINTS: &str = RunFile::CrashPoints.name();
 /// The folder that marks a run of `maelstrom test`, for the same reason.
 pub(crate) const NODE_LOGS: &str = "node-logs";
 
-/// The fact in a run's `verdict.json` that has the version of the system, for the same reason.
-pub(crate) const TARGET_VERSION: &str = "target version";
-
 /// Reads a text file.
 pub(crate) fn read(path: &Path) -> anyhow::Result<String> {
     fs::read_to_string(path).with_context(|| format!("`{}`", path.display()))

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use partita_checker::Verdict;
 use partita_stored_run::evidence::Doubt;
-use partita_stored_run::{CheckKind, Summary};
+use partita_stored_run::{CheckKind, Facts, Summary};
 
 use super::shrink::triage::at_sight;
 use super::{exact_replay, on_ext4};
@@ -27,7 +27,7 @@ use crate::triage::known::{self, Suppression};
 
 /// One kind of further run.
 pub(crate) struct Repeat {
-    /// The name of the repeat's phase, and of the fact that says what the repeat has shown.
+    /// The name of the repeat's phase.
     pub(crate) name: &'static str,
     /// What the user is told meanwhile.
     pub(crate) doing: &'static str,
@@ -61,7 +61,7 @@ const REPEATS: [Repeat; 6] = [
     },
     // After virtual time has refused or faked a call that matters, a violation stands only if real time shows it too.
     Repeat {
-        name: exact_replay::REAL_TIME,
+        name: "in real time",
         doing: "trying the same in real time",
         in_hunt: InHunt::ByItsRun,
         decides: true,
@@ -82,15 +82,19 @@ const REPEATS: [Repeat; 6] = [
     },
     // The others only tell a maintainer more.
     Repeat {
-        name: exact_replay::FACT,
+        name: "second run",
         doing: "running it a second time",
         in_hunt: InHunt::First,
         decides: false,
         applies: |it, _| it.plan.virtual_time,
-        make: |it, _| Shown::saying(exact_replay::run_again(it.run, it.plan, it.is_cancelled)),
+        make: |it, _| {
+            Shown::saying(|facts| {
+                facts.second_run = Some(exact_replay::run_again(it.run, it.plan, it.is_cancelled))
+            })
+        },
     },
     Repeat {
-        name: exact_replay::REAL_TIME,
+        name: "in real time",
         doing: "trying the same in real time",
         in_hunt: InHunt::First,
         decides: false,
@@ -101,12 +105,12 @@ const REPEATS: [Repeat; 6] = [
         },
     },
     Repeat {
-        name: on_ext4::FACT,
+        name: "on ext4",
         doing: "trying the same under the rules of ext4",
         in_hunt: InHunt::First,
         decides: false,
         applies: |it, _| it.plan.has_strict_disks(),
-        make: |it, _| Shown::saying(on_ext4::confirm(it.run, it.is_cancelled)),
+        make: |it, _| Shown::saying(|facts| facts.on_ext4 = Some(on_ext4::confirm(it.run, it.is_cancelled))),
     },
 ];
 
@@ -125,17 +129,16 @@ pub(crate) struct Confirmation<'a> {
 /// What one repeat has shown.
 #[derive(Default)]
 struct Shown {
-    text: Option<String>,
+    facts: Facts,
     doubt: Option<Doubt>,
     control: Option<control::Failed>,
 }
 
 impl Shown {
-    fn saying(text: String) -> Shown {
-        Shown {
-            text: Some(text),
-            ..Shown::default()
-        }
+    fn saying(say: impl FnOnce(&mut Facts)) -> Shown {
+        let mut shown = Shown::default();
+        say(&mut shown.facts);
+        shown
     }
 }
 
@@ -175,9 +178,7 @@ impl Confirmation<'_> {
             // The violation is on record, whatever happens now, and the other runs are compared with it.
             ending::store_verdict(self.run, &summary)?;
             let shown = (repeat.make)(self, &summary);
-            summary
-                .facts
-                .extend(shown.text.map(|it| (repeat.name.to_owned(), it)));
+            summary.facts = summary.facts.and(shown.facts);
             if let Some(doubt) = &shown.doubt {
                 summary = judge::add_doubt(self.run, summary, doubt)?;
             }
@@ -291,7 +292,7 @@ fn control(it: &Confirmation<'_>, summary: &Summary) -> Shown {
     // The control with which a hunt has begun has read what it wrote.
     let control = control.filter(|failed| it.time_in_hunt.is_none() || !failed.is_never_right);
     Shown {
-        text: None,
+        facts: Facts::default(),
         doubt: control.clone().map(|failed| failed.doubt(it.run)),
         control,
     }
@@ -301,6 +302,6 @@ fn in_real_time(it: &Confirmation<'_>, summary: &Summary) -> Shown {
     let (text, is_confirmed) = exact_replay::run_in_real_time(it.run, summary, it.plan, it.is_cancelled);
     Shown {
         doubt: it.departures.filter(|_| !is_confirmed).map(Departures::doubt),
-        ..Shown::saying(text)
+        ..Shown::saying(|facts| facts.in_real_time = Some(text))
     }
 }

@@ -20,13 +20,7 @@ use crate::run::virtual_time::environment::Environment;
 use crate::run::virtual_time::timed_logs::{self, LogLine};
 use partita_stored_run::node_directory;
 
-/// The fact that says what a second run has shown.
-pub(crate) const FACT: &str = "second run";
-/// The fact that says what the same faults have done to servers in real time.
-pub(crate) const REAL_TIME: &str = "in real time";
-/// Both facts, in the order in which they are shown.
-pub(crate) const FACTS: [&str; 2] = [FACT, REAL_TIME];
-/// Where that run is kept if it has failed.
+/// Where the run in real time is kept if it has failed.
 const REAL_FOLDER: &str = "real-time";
 /// In a run's directory, the folder of a second run that was different.
 const FOLDER: &str = "second-run";

@@ -13,8 +13,6 @@ use crate::plan::Plan;
 use crate::run::job::Job;
 use crate::run::subprocess;
 
-/// The fact that says so.
-pub(crate) const FACT: &str = "on ext4";
 /// In a run's directory, the folder of the run that has shown it.
 const FOLDER: &str = "ext4";
 /// One run loses all that was not synced, and the others a part.
@@ -25,7 +23,7 @@ const TIME: Duration = Duration::from_secs(10);
 /// A longer run is not repeated, since its report waits for that.
 pub(super) const DURATION_MAX_MS: u64 = 120_000;
 
-/// The [fact](FACT) about the violation of this run, which had strict disks.
+/// The fact about the violation of this run, which had strict disks.
 pub(super) fn confirm(run: &Path, is_cancelled: &dyn Fn() -> bool) -> String {
     try_it(run, is_cancelled).unwrap_or_else(|error| format!("not known: {error:#}"))
 }

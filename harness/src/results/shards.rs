@@ -8,8 +8,6 @@ use std::str::FromStr;
 use partita_history::printable;
 use serde::{Deserialize, Serialize};
 
-use crate::os::files;
-
 /// More shards are surely a mistake.
 pub(crate) const SHARDS_MAX: u64 = 10_000;
 
@@ -121,10 +119,7 @@ impl Merged {
 
 /// The version of the target in this run directory, if it can be compared between machines.
 pub(crate) fn target_version(run: &Path) -> Option<String> {
-    let version = partita_stored_run::verdict(run)
-        .ok()?
-        .facts
-        .remove(files::TARGET_VERSION)?;
+    let version = partita_stored_run::verdict(run).ok()?.facts.target_version?;
     // A definition that can't ask for the version has the path of its program there.
     (!Path::new(&version).is_absolute()).then_some(version)
 }

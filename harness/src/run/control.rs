@@ -291,7 +291,7 @@ impl Trial {
             shortened(&format!("{}.", story.trim_end_matches('.')), 400),
             String::from_iter(calls)
         );
-        let of_model = run.summary.checks.first().filter(|_| facts.definition.is_some());
+        let of_model = run.summary.model_check().filter(|_| facts.definition.is_some());
         let lag = of_model.and_then(|it| lagging_reads::node(it, &run.history).map(lagging_reads::sentence));
         let lag = lag.or_else(|| {
             let node = lagging_reads::node_after_fault(of_model?, &run.history)?;

@@ -170,7 +170,7 @@ impl Test {
             run.plan.check_generator()?;
         }
         if let Some(text) = super::cluster::stray_files::find(run, &live.launcher, cluster) {
-            run.facts.note(partita_stored_run::STRAY_FILES, text);
+            run.facts.set(|it| it.stray_files = Some(text));
         }
         let mut remarks = node_diagnostics::of(cluster, &*factory.target);
         remarks.extend(

@@ -14,7 +14,6 @@ use partita_stored_run::{CheckKind, RunFile};
 
 use super::driver::{Driver, Turn};
 use super::tally::{Ending, Summary, Tally};
-use crate::judge::remarks;
 use crate::os::files;
 use crate::os::jobs::keep_to_processor;
 use crate::plan::Plan;
@@ -188,7 +187,7 @@ impl Totals {
             .checks
             .iter()
             .filter(|it| CheckKind::of(it) == CheckKind::Processes && it.verdict == Verdict::Invalid);
-        let remarks = exits.map(|it| &it.reason).chain(outcome.facts.get(remarks::NOTE));
+        let remarks = exits.map(|it| &it.reason).chain(outcome.facts.remark.as_ref());
         for remark in remarks.filter(|remark| !outcome.reason.contains(*remark)) {
             self.remarks.add(seed, remark);
         }

@@ -124,7 +124,7 @@ fn identity(scenario: &Scenario, recorded: &Recorded) -> Identity {
         nodes: nodes(recorded),
         network: "simulated".to_owned(),
         time_zero_us: Some(0),
-        facts,
+        facts: facts.into(),
         ..Identity::default()
     }
 }

@@ -227,7 +227,8 @@ fn summary(home: &Folder) -> String {
     let added = run
         .summary
         .facts
-        .iter()
+        .sentences()
+        .into_iter()
         .filter(|(name, _)| evidence["run"]["facts"].get(name).is_none());
     let added = String::from_iter(added.map(|(name, fact)| format!("\n{name}: {fact}")));
     (partita_reports::text(&run, 120, false) + &added).replace(home.path().to_str().unwrap(), ".")

@@ -4,8 +4,9 @@
 use partita_history::disk_loss::DiskLoss;
 use partita_history::fault_span::FaultSpan;
 use partita_history::{ClockChange, FaultEvent, OpId};
+use partita_stored_run::cuts::NoMajority;
 
-use super::partitions::{CutOff, NoMajority};
+use super::partitions::CutOff;
 use super::role_history::{Known, Newer};
 
 /// When a fault struck, compared with an earlier operation and the culprit.

@@ -16,14 +16,13 @@ use claim::{Claim, Gist};
 use context::Context;
 use partita_checker::Anomaly;
 use partita_history::{OpId, Outcome};
+use partita_stored_run::cuts::{NoMajority, without_majority};
 use partita_stored_run::history_queries::ended;
 use partita_stored_run::timeline::Timeline;
 use partita_stored_run::{Run, missed_operation};
 use role_history::Roles;
 
 use crate::anomaly_op_labels::OpLabels;
-
-pub(crate) use partitions::{NoMajority, without_majority};
 
 /// Nodes are only polled now and then, so a status this long after an event still counts.
 const SEEN_WITHIN_NS: u64 = 500_000_000;

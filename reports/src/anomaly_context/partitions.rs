@@ -1,64 +1,10 @@
-//! Works out which nodes a node was cut off from, and when it had no majority.
+//! Works out which nodes a node was cut off from.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
-use partita_history::fault_span::FaultSpan;
-use partita_history::{DirectedLink, FaultOutcome, History};
-
-/// Links that a fault cut, and for how long. All times are in nanoseconds.
-struct Cut {
-    links: Vec<DirectedLink>,
-    /// Whether the links were flapping.
-    intermittent: bool,
-    /// When it began, and when it was certainly complete.
-    from: (u64, u64),
-    /// When its healing began, and when that was certainly complete; none if it never was healed.
-    to: Option<(u64, u64)>,
-}
-
-impl Cut {
-    fn in_force(&self, now: u64) -> bool {
-        self.from.0 <= now && self.to.is_none_or(|(healed, _)| healed > now)
-    }
-
-    fn touches(&self, node: &str) -> bool {
-        self.links.iter().any(|link| link.from == node || link.to == node)
-    }
-}
-
-/// All confirmed cuts, in the order in which they began.
-fn cuts(history: &History) -> Vec<Cut> {
-    let mut cuts = Vec::new();
-    for fault in history
-        .faults
-        .iter()
-        .filter(|it| it.value.outcome == Some(FaultOutcome::Confirmed))
-    {
-        let Some(effect) = fault.value.effect.as_ref().filter(|it| !it.cut.is_empty()) else {
-            continue;
-        };
-        let cut = |span: &FaultSpan| Cut {
-            links: span.links.clone(),
-            intermittent: effect.intermittent,
-            from: span.imposed,
-            to: span.lifted,
-        };
-        let spans = history.fault_spans(fault);
-        // A first cut is lifted only when the main one is in force, so the links of both never open.
-        for first in &spans.first {
-            let mut both = Cut {
-                to: spans.main.lifted,
-                ..cut(first)
-            };
-            both.links.retain(|it| effect.cut.contains(it));
-            cuts.extend([both, cut(first)]);
-        }
-        cuts.extend([&spans.main].into_iter().chain(&spans.again).map(cut));
-    }
-    cuts.sort_by_key(|cut| cut.from.0);
-    cuts
-}
+use partita_history::History;
+use partita_stored_run::cuts::{Cut, cuts};
 
 /// When the first cut of a link in this interval began, and when it was healed.
 pub(super) fn link_cut(
@@ -196,55 +142,4 @@ fn gone_in<'a>(stage: &Stage<'a>, how: How) -> Vec<&'a str> {
         .filter(|reach| (reach.mute, reach.deaf) == wanted)
         .map(|reach| reach.peer)
         .collect()
-}
-
-/// A time in which a node had no majority.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct NoMajority {
-    pub(crate) from: u64,
-    /// When it was confirmed: cutting links takes a moment.
-    pub(crate) sure: u64,
-    pub(crate) to: u64,
-}
-
-/// The intervals before `until` in which steady partitions kept a node from a majority, so that it could not lead.
-pub(crate) fn without_majority(
-    history: &History,
-    nodes: &[String],
-    node: &str,
-    until: u64,
-) -> Vec<NoMajority> {
-    let mut cuts = cuts(history);
-    cuts.retain(|cut| !cut.intermittent && cut.touches(node));
-    let changes = cuts.iter().flat_map(|cut| [Some(cut.from), cut.to]);
-    let mut changes: Vec<(u64, u64)> = changes.flatten().collect();
-    changes.sort_unstable();
-    changes.dedup_by_key(|change| change.0);
-    let is_alone = |now: u64| {
-        let gone: BTreeSet<&str> = cuts
-            .iter()
-            .filter(|cut| cut.in_force(now))
-            .flat_map(|cut| &cut.links)
-            .filter_map(|link| match (link.from.as_str(), link.to.as_str()) {
-                (from, to) if from == node => Some(to),
-                (from, to) if to == node => Some(from),
-                _ => None,
-            })
-            .filter(|peer| nodes.iter().any(|known| known == peer))
-            .collect();
-        nodes.len() - gone.len() <= nodes.len() / 2
-    };
-    let mut alone: Vec<NoMajority> = Vec::new();
-    let ends = changes.iter().skip(1).map(|change| change.0).chain([u64::MAX]);
-    for (&(from, sure), to) in changes.iter().zip(ends) {
-        if from >= until || !is_alone(from) {
-            continue;
-        }
-        let to = to.min(until);
-        match alone.last_mut() {
-            Some(before) if before.to == from => before.to = to,
-            _ => alone.push(NoMajority { from, sure, to }),
-        }
-    }
-    alone
 }

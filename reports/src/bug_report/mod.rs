@@ -5,7 +5,7 @@ mod private_paths;
 use std::fmt::Write as _;
 
 use partita_checker::{Analysis, Anomaly, Model, Verdict};
-use partita_stored_run::{DISK_AT_CRASH, RunFile, SHRUNK_STEPS, Summary, history_queries};
+use partita_stored_run::{RunFile, Summary, history_queries};
 
 use crate::headline::Headline;
 use crate::markdown::{cause, describe, paragraph, table};
@@ -109,7 +109,7 @@ fn render(run: &Report<'_>, attached: &Attachments, lines: usize) -> String {
     overview(&mut out, run, attached);
     repeat(&mut out, attached, lines / 8);
     out.push_str("## What happened\n\n");
-    let is_kept = run.cause_files.cause.is_some() || run.summary.facts.contains_key(SHRUNK_STEPS);
+    let is_kept = run.cause_files.cause.is_some() || run.summary.facts.shrunk_steps.is_some();
     if attached.schedule.is_shrunk && !is_kept {
         paragraph(
             &mut out,
@@ -144,7 +144,7 @@ fn failed<'a>(run: &'a Report<'_>) -> impl Iterator<Item = &'a Analysis> {
 /// The version of the system. A run whose definition can't ask for that has recorded its program instead, which is none.
 #[doc(hidden)]
 pub fn version(summary: &Summary, attached: &Attachments) -> Option<String> {
-    let recorded = summary.facts.get("target version")?;
+    let recorded = summary.facts.target_version.as_ref()?;
     let is_program = |text: &str| {
         let is_path = ["/", "./", "../"].iter().any(|it| text.starts_with(it)) && !text.contains(' ');
         is_path
@@ -172,17 +172,13 @@ fn overview(out: &mut String, run: &Report<'_>, attached: &Attachments) {
         version(summary, attached).as_deref().unwrap_or("not known"),
     );
     for (name, fact) in [
-        ("Upgraded to", "other program"),
-        ("A second run in virtual time", "second run"),
-        ("In real time", "in real time"),
-        ("Unlike Linux", "unlike Linux"),
-        ("On ext4", "on ext4"),
+        ("Upgraded to", &summary.facts.other_program),
+        ("A second run in virtual time", &summary.facts.second_run),
+        ("In real time", &summary.facts.in_real_time),
+        ("Unlike Linux", &summary.facts.unlike_linux),
+        ("On ext4", &summary.facts.on_ext4),
     ] {
-        summary
-            .facts
-            .get(fact)
-            .into_iter()
-            .for_each(|text| item(name, text));
+        fact.iter().for_each(|text| item(name, text));
     }
     if let Some(note) = anomaly_context::defect_note(run) {
         item("Deliberate bug", &note);
@@ -346,7 +342,7 @@ fn logs(out: &mut String, run: &Report<'_>, most: usize) {
 }
 
 fn diagnostics(out: &mut String, run: &Report<'_>, attached: &Attachments, most: usize) {
-    let disk = run.summary.facts.get(DISK_AT_CRASH);
+    let disk = run.summary.facts.disk_at_crash.as_ref();
     if attached.diagnostics.is_empty() && disk.is_none() {
         return;
     }

@@ -3,7 +3,6 @@
 use partita_checker::Verdict;
 use partita_history::FaultEvent;
 use partita_history::ordered_map::RESTART;
-use partita_stored_run::SHRUNK_PLAN;
 use partita_stored_run::history_queries::injected;
 
 use super::picture::struck_us;
@@ -97,7 +96,7 @@ fn proof(run: &Report<'_>) -> Option<String> {
         (false, _) if run.plan.is_none() => return None,
         (true, None) if run.plan.is_none() => "The cause is not established.",
         (false, _) => "The run failed although no fault was injected.",
-        (true, None) if run.summary.facts.contains_key(SHRUNK_PLAN) => "This plan is shrunk already.",
+        (true, None) if run.summary.facts.shrunk_plan.is_some() => "This plan is shrunk already.",
         (true, None) if run.cause_files.cause.is_some() => {
             "The cause is not established: this run is shrunk, but has no passing run to compare with. `partita shrink` tries again."
         }

@@ -3,14 +3,13 @@
 //! Each thing to say is a [`Block`]. They get their rows in the order of their urgency, and what does not fit is left to `-v` and the report.
 
 use partita_checker::Verdict;
-use partita_stored_run::{FaultCount, Outcomes, Promise, RunFile, STACK, Standing};
+use partita_stored_run::{FaultCount, Outcomes, Promise, RunFile, Standing};
 
 use super::{LABEL, Sheet, foot, verdict_line};
 use crate::anomaly_context;
 use crate::cause::confidence::cause_confidence;
 use crate::display::{self, thousands};
 use crate::headline::{self, Headline};
-use crate::missing_failover::failover_note;
 use crate::report::Report;
 use crate::run_words::RunWords;
 
@@ -230,7 +229,7 @@ fn blocks(run: &Report<'_>, remarks: &[(&str, &String)], width: usize) -> Vec<Bl
     // How much was done is always said.
     let mut all = Vec::from_iter(work.next());
 
-    let stack = summary.facts.get(STACK).filter(|_| is_invalid);
+    let stack = summary.facts.stack.as_ref().filter(|_| is_invalid);
     all.extend(stack.map(|stack| {
         // Python has the innermost call last.
         let skipped = if stack.starts_with("Traceback") {
@@ -269,7 +268,7 @@ fn blocks(run: &Report<'_>, remarks: &[(&str, &String)], width: usize) -> Vec<Bl
             )),
         }
     }
-    all.extend(failover_note(run, run.timeline()).map(|it| Block::prose(Remarks, "", &it, 3)));
+    all.extend((summary.facts.missing_failover.iter()).map(|it| Block::prose(Remarks, "", it, 3)));
     // A finding of its own must not lose its row to what has followed another.
     let mut later = run.violation_lines();
     let mut room = VIOLATION_ROWS.saturating_sub(later.iter().filter(|it| !it.0).count());
@@ -359,7 +358,7 @@ fn work(run: &Report<'_>) -> impl Iterator<Item = (&'static str, String)> {
                 .snapshots_installed
                 .map(|it| ("snapshots", display::installed(it))),
         );
-        all.extend(summary.figures().map(|(name, text)| (name, text.clone())));
+        all.extend(summary.facts.figures().map(|(name, text)| (name, text.clone())));
         all.extend(
             run.check_figures()
                 .map(|(name, text)| ("figure", format!("{name}: {text}"))),

@@ -3,7 +3,7 @@
 use partita_checker::{Analysis, Verdict};
 use partita_history::clock;
 use partita_stored_run::diagram::MarkKind;
-use partita_stored_run::{CheckKind, Listed, STACK, history_queries};
+use partita_stored_run::{CheckKind, Listed, history_queries};
 use serde::Serialize;
 
 use super::anomaly::ANOMALIES_MAX;
@@ -125,7 +125,7 @@ fn of_nodes(run: &Report<'_>) -> Vec<Finding> {
             quote = Some(crash.stack.clone());
         } else if check.checker == "processes" {
             // That stack is the first crash's, and crashes that the run has recorded have their own.
-            quote = quote.or(run.summary.facts.get(STACK).cloned().filter(|_| crash.is_none()));
+            quote = quote.or(run.summary.facts.stack.clone().filter(|_| crash.is_none()));
             if let Some((title, lines)) = end_of_log(run, &listed).filter(|_| quote.is_none()) {
                 (quote_title, quote) = (Some(title), lines);
             }

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use partita_stored_run::leadership::{Change, End, Gap, leadership};
 use partita_stored_run::timeline::Timeline;
 use partita_stored_run::{Metric, Run};
 use serde::Serialize;
 
 use super::seconds;
-use crate::leadership::{Change, End, Gap, leadership};
 
 /// How many stretches and changes are listed.
 const LISTED_MAX: usize = 200;
@@ -45,7 +45,7 @@ struct LeaderEvent {
 
 /// None if the nodes do not report their roles.
 pub(super) fn leaders(run: &Run, timeline: &Timeline, end_ns: u64) -> Option<Leaders> {
-    let led = leadership(run, timeline, end_ns)?;
+    let led = leadership(&run.summary, &run.history, timeline, end_ns)?;
     let without = led.gaps.iter().take(LISTED_MAX);
     let at_once = led.changes.iter().filter(|change| change.without_ns == 0);
     let mut events: Vec<LeaderEvent> = led
@@ -126,4 +126,40 @@ fn resolution(metrics: &[Metric]) -> f64 {
     steps.sort_unstable();
     let middle = steps.get(steps.len() / 2).copied().unwrap_or(0);
     (seconds(middle) * 100.0).round() / 100.0
+}
+
+#[cfg(test)]
+mod tests {
+    use partita_checker::Verdict;
+    use partita_stored_run::{Metric, Run};
+
+    fn page(run: &Run) -> String {
+        serde_json::to_string(&crate::view::contents(&crate::Report::of(run)).page).unwrap()
+    }
+
+    #[test]
+    fn a_system_without_terms_has_no_term_0() {
+        let mut run = Run::default();
+        run.summary.nodes = vec!["n1".into()];
+        run.metrics.extend((0..60).map(|at| Metric {
+            time: at * 200_000_000,
+            node: "n1".into(),
+            up: true,
+            role: Some("leader".into()),
+            term: Some(0),
+            ..Metric::default()
+        }));
+        let page = page(&run);
+        assert!(page.contains(r#""role":"leader","term":null"#), "{page}");
+        assert!(!page.contains(r#""term":0"#), "{page}");
+    }
+
+    #[test]
+    fn a_missing_failover_is_noted_everywhere() {
+        let (mut run, told) = (Run::default(), "No failover was tested.");
+        (run.summary.verdict, run.summary.facts.missing_failover) = (Verdict::Valid, Some(told.into()));
+        for shown in [crate::text(&run, 400, false), crate::markdown(&run), page(&run)] {
+            assert!(shown.contains(told) && !shown.contains("weakly"), "{shown}");
+        }
+    }
 }

@@ -1,6 +1,7 @@
 //! The run over time: throughput, latency, faults, nodes, on one axis.
 
 use partita_history::{History, Outcome};
+use partita_stored_run::cuts::without_majority;
 use partita_stored_run::timeline::with_pauses;
 use partita_stored_run::{Run, history_queries};
 use serde::Serialize;
@@ -11,7 +12,6 @@ use super::latency::{self, Latency};
 use super::node_roles::{self, Strip};
 use super::performance::{self, Measures};
 use super::seconds;
-use crate::anomaly_context::without_majority;
 use crate::report::Report;
 
 /// How many buckets of time there are at most.

@@ -27,9 +27,7 @@ use serde::Serialize;
 
 pub(crate) use anomaly_operations::core;
 
-use partita_stored_run::{
-    LEAK, MOST_FREQUENT_ERROR, Outcomes, Run, SHRUNK_STEPS, history_queries, shown_group,
-};
+use partita_stored_run::{Outcomes, Run, history_queries};
 
 use crate::anomaly_context;
 use crate::cause::confidence::cause_confidence;
@@ -37,7 +35,6 @@ use crate::cause::picture::{Picture, picture};
 use crate::columns::{self, Columns};
 use crate::display;
 use crate::headline::Headline;
-use crate::missing_failover::failover_note;
 use crate::report::Report;
 use crate::run_words::RunWords;
 
@@ -118,7 +115,7 @@ pub(crate) struct Page<'a> {
     faults: faults::Table,
     logs: logs::Logs,
     history: columns::Meta,
-    facts: Vec<(&'a str, String)>,
+    facts: Vec<(String, String)>,
     plan: Option<String>,
 }
 
@@ -144,8 +141,9 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
     let (logs, lines) = logs::logs(run, first_moment(run));
     let headline = Headline::of(run);
     let figures = summary
+        .facts
         .figures()
-        .chain(summary.evidence())
+        .chain(summary.facts.evidence())
         .map(|(name, text)| (name.to_owned(), text.clone()));
     let mut charts = propagation::charts(run, &bands, metrics_over_time::end_ns(run)).into_iter();
     let page = Page {
@@ -154,12 +152,13 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
         word: summary.headline(),
         weak: summary.weakness().map(|why| run.sentence(&why)),
         exit_code: summary.exit_code,
-        failover: failover_note(run, run.timeline()),
+        failover: summary.facts.missing_failover.clone(),
         headline: headline.first_lines(),
         quote: findings::split(&headline.text).1,
         findings: findings::findings(run, &headline),
         findings_left_out: findings::left_out(run),
-        refusal: (summary.facts.get(MOST_FREQUENT_ERROR)).map(|it| display::clip(it, display::WHY_CHARS_MAX)),
+        refusal: (summary.facts.most_frequent_error.as_ref())
+            .map(|it| display::clip(it, display::WHY_CHARS_MAX)),
         gaps: (summary
             .promises_with(partita_stored_run::Standing::NotPromised)
             .filter(|_| run.verdict() == Verdict::Valid))
@@ -169,7 +168,7 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
         cause_confidence: cause_confidence(run),
         shrunk: run.cause_files.shrunk.as_deref(),
         picture: picture(run),
-        steps: summary.facts.get(SHRUNK_STEPS),
+        steps: summary.facts.shrunk_steps.as_ref(),
         why: why(run),
         notes: run.notes_with(None),
         command: &summary.command,
@@ -181,8 +180,8 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
         propagation: charts.next(),
         more_charts: charts.collect(),
         resources: propagation::of_resources(run, metrics_over_time::end_ns(run)),
-        has_leak: summary.facts.contains_key(LEAK),
-        group: summary.facts.get(shown_group::SHOWN),
+        has_leak: summary.facts.leak.is_some(),
+        group: summary.facts.shown_group.as_ref(),
         wrong_answers: wrong_answers::moments(run),
         timeline: metrics_over_time::timeline(run, bands)
             .map(|it| it.marking(run.summary.details.longest_outage())),
@@ -318,7 +317,7 @@ fn survived(run: &Run) -> Vec<String> {
     survived
 }
 
-fn facts(run: &Run) -> Vec<(&str, String)> {
+fn facts(run: &Run) -> Vec<(String, String)> {
     let summary = &run.summary;
     let mut facts = vec![
         ("run", summary.run.clone()),
@@ -340,13 +339,8 @@ fn facts(run: &Run) -> Vec<(&str, String)> {
         facts.insert(1, ("seed", summary.seed.to_string()));
     }
     facts.retain(|(_, fact)| !fact.is_empty());
-    facts.extend(
-        summary
-            .facts
-            .iter()
-            .map(|(name, fact)| (name.as_str(), fact.clone())),
-    );
-    facts
+    let facts = facts.into_iter().map(|(name, fact)| (name.to_owned(), fact));
+    facts.chain(summary.facts.sentences()).collect()
 }
 
 /// Seconds, rounded down to microseconds: more digits can't be seen, and make the file larger.

@@ -6,7 +6,6 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use partita_reports::write;
-use partita_stored_run::MOST_FREQUENT_ERROR;
 use serde_json::json;
 
 use crate::browser::browser;
@@ -74,11 +73,7 @@ fn every_kind_of_report_can_be_used_by_everybody() {
         ..Course::default()
     };
     let mut refused = sample::not_exercised(&course);
-    let refusal = (
-        MOST_FREQUENT_ERROR.to_owned(),
-        "HTTP 507 no room left (67 of 67)".to_owned(),
-    );
-    refused.summary.facts.extend([refusal]);
+    refused.summary.facts.most_frequent_error = Some("HTTP 507 no room left (67 of 67)".into());
     let samples = [
         ("valid", sample::valid(&course)),
         ("invalid", sample::invalid(&course)),

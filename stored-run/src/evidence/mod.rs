@@ -10,7 +10,7 @@ mod failed_reads;
 pub mod recovery_failure;
 mod settling;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::PathBuf;
 
@@ -25,7 +25,7 @@ use self::expected::Expected;
 pub use self::failed_reads::FailedReads;
 use self::recovery_failure::{RecoveryCause, RecoveryFailure};
 pub use self::settling::{Restart, Settling};
-use crate::{CheckOutcome, EndReason, FORMAT, Site, Summary};
+use crate::{CheckOutcome, EndReason, FORMAT, Facts, Site, Summary};
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -95,8 +95,8 @@ pub struct Identity {
     pub started: String,
     /// When the run's clock read 0, in microseconds since 1970 (UTC).
     pub time_zero_us: Option<i64>,
-    /// Sentences for the report. Nothing may depend on them.
-    pub facts: BTreeMap<String, String>,
+    /// For the report. No verdict depends on them.
+    pub facts: Facts,
 }
 
 /// Where a run was started, so that it can be repeated in another checkout.

@@ -209,10 +209,9 @@ pub fn hide(run: &mut Run, findings: &mut Vec<Findings>) -> bool {
     if !run.logs.is_empty() || !run.history.is_empty() {
         found = printed(&run.directory, &run.history);
     }
+    let facts = run.summary.facts.sentences();
     let reasons = run.summary.checks.iter().map(|it| &it.reason);
-    let said = reasons
-        .chain([&run.summary.reason])
-        .chain(run.summary.facts.values());
+    let said = reasons.chain([&run.summary.reason]).chain(facts.values());
     found.extend(said.flat_map(|it| find::in_output(it.as_bytes())));
     // What was printed stays with this run. Else the signatures of a search would depend on the order of its seeds.
     let secrets = partita_secrets::known().with(unordinary(found, &run.history));

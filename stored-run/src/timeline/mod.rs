@@ -70,7 +70,8 @@ impl Timeline {
         }
     }
 
-    fn of(record: &NodeRecord) -> Timeline {
+    /// By the record alone.
+    pub fn of(record: &NodeRecord) -> Timeline {
         let mut nodes = BTreeMap::<&str, NodeSamples>::new();
         for entry in &record.entries {
             nodes.entry(&entry.node).or_default().note(entry);

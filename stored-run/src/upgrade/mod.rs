@@ -105,7 +105,7 @@ fn upgraded_verdict(run: &Path, mut verdict: Summary) -> Result<Summary, LoadErr
             ..read_json(&run.join(CIRCUMSTANCES))?.unwrap_or_default()
         };
     }
-    let time_zero = || Some(log_timestamps::stamp(verdict.facts.get(TIME_ZERO)?)?.at_us);
+    let time_zero = || Some(log_timestamps::stamp(verdict.facts.notes.of_earlier_release(TIME_ZERO)?)?.at_us);
     verdict.time_zero_us = verdict.time_zero_us.or_else(time_zero);
     for count in verdict.faults.values_mut().filter(|it| it.coverage.is_empty()) {
         let confirmed = |took| Coverage {
@@ -196,7 +196,10 @@ fn checks_of_nodes(verdict: &Summary) -> Vec<Analysis> {
 
 /// Adds what a run without evidence has stored only in words.
 fn with_facts(mut evidence: Evidence, verdict: &Summary, seen: &Circumstances) -> Evidence {
-    let (fact, recovery) = (|name| verdict.facts.get(name).cloned(), &mut evidence.recovery);
+    let (fact, recovery) = (
+        |name| verdict.facts.notes.of_earlier_release(name).cloned(),
+        &mut evidence.recovery,
+    );
     if let Some(began) = seen.final_reads_began.or(nanoseconds(verdict, FINAL_READS_BEGAN)) {
         (recovery.final_reads_began, recovery.settling) = (began, fact(NOT_SETTLED).map(Settling::InDoubt));
     }
@@ -228,11 +231,15 @@ fn doubt(check: &Analysis) -> Option<Doubt> {
 /// Whether shrinking has kept this run of a test case. Before there was `cause.json`, only a fact said so.
 pub fn is_kept_test_case(run: &Path) -> bool {
     let verdict = read_json::<Summary>(&RunFile::Verdict.of(run));
-    matches!(verdict, Ok(Some(it)) if it.facts.contains_key(crate::SHRUNK_STEPS))
+    matches!(verdict, Ok(Some(it)) if it.facts.shrunk_steps.is_some())
 }
 
 /// A fact such as `12345 ms`.
 fn nanoseconds(verdict: &Summary, fact: &str) -> Option<u64> {
-    let ms = verdict.facts.get(fact)?.strip_suffix(" ms")?;
+    let ms = verdict
+        .facts
+        .notes
+        .of_earlier_release(fact)?
+        .strip_suffix(" ms")?;
     ms.parse::<u64>().ok()?.checked_mul(1_000_000)
 }

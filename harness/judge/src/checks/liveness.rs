@@ -1,6 +1,6 @@
 //! Gives a run the results of the [check of liveness](crate::liveness), or says why there are none.
 
-use partita_stored_run::{CheckKind, CheckOutcome, OUTAGE};
+use partita_stored_run::{CheckKind, CheckOutcome, Facts};
 
 use super::Case;
 
@@ -15,11 +15,14 @@ pub(super) fn check(run: &Case<'_>, kind: CheckKind) -> Option<CheckOutcome> {
     checks.find(|it| it.0 == kind).map(|it| it.1)
 }
 
-pub(super) fn facts(run: &Case<'_>) -> Vec<(&'static str, String)> {
+pub(super) fn facts(run: &Case<'_>) -> Facts {
     let expected = &run.evidence.expected;
     match (&run.measured.liveness, &expected.without_majorities) {
         (Some(liveness), _) => liveness.facts(),
-        (None, Some(why)) if expected.has_replicas => vec![(OUTAGE, format!("not measured, since {why}"))],
-        (None, _) => Vec::new(),
+        (None, Some(why)) if expected.has_replicas => Facts {
+            outage: Some(format!("not measured, since {why}")),
+            ..Facts::default()
+        },
+        (None, _) => Facts::default(),
     }
 }

@@ -13,7 +13,7 @@ mod out_of_room;
 mod promised;
 pub(super) mod ran_as_planned;
 pub(super) mod recovery;
-pub(super) mod stored_results;
+mod stored_results;
 mod thresholds;
 mod unconfirmed_healing;
 pub(super) mod unfinished;
@@ -30,8 +30,8 @@ use partita_history::{History, clock, printable};
 use partita_stored_run::evidence::{Doubt, Evidence, Extent, Settling};
 use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::{
-    CheckKind, CheckOutcome, CheckResults, EndReason, LEAK, MACHINE, NOT_CONVERGED, NOT_SETTLED, RunFile,
-    Summary, resources,
+    CheckKind, CheckOutcome, CheckResults, EndReason, Facts, NOT_CONVERGED, NOT_SETTLED, RunFile, Summary,
+    resources,
 };
 use partita_target::Remark;
 
@@ -179,11 +179,10 @@ impl Measured {
     pub(super) fn of(
         run: &Path,
         evidence: &Evidence,
-        history: &History,
+        (history, record): (&History, &NodeRecord),
         of_history: &[Analysis],
         stable_latency: Option<StableLatency>,
     ) -> anyhow::Result<Measured> {
-        let record = NodeRecord::read(run)?;
         let mut samples: Vec<resources::Sample> =
             partita_stored_run::read_records(&RunFile::Resources.of(run), &mut Vec::new())?;
         if evidence.expected.has_breakpoints {
@@ -193,7 +192,7 @@ impl Measured {
         Ok(Measured {
             figures: Figures::of(evidence, history, stable_latency),
             leak: resources::leaks(&samples, &history.faults),
-            ..Measured::of_record(evidence, history, (&record, Trace::of_run(run)?), of_history)
+            ..Measured::of_record(evidence, history, (record, Trace::of_run(run)?), of_history)
         })
     }
 }
@@ -251,12 +250,12 @@ pub(super) fn decide(run: &Case<'_>) -> (Summary, Vec<Doubt>) {
     // One seed is meant to be short, and to have outages. What a search has tested is said of all its seeds.
     summary.tested.take_if(|_| expected.is_simulated);
     let facts = facts(run, &summary);
-    summary.facts.extend(facts);
+    summary.facts = summary.facts.and(facts);
     (summary, doubts)
 }
 
 /// What the user should know beside the verdict.
-fn facts(run: &Case<'_>, summary: &Summary) -> Vec<(String, String)> {
+fn facts(run: &Case<'_>, summary: &Summary) -> Facts {
     let Evidence {
         expected,
         recovery,
@@ -277,7 +276,7 @@ fn facts(run: &Case<'_>, summary: &Summary) -> Vec<(String, String)> {
         .filter(|it| it.verdict == Verdict::Invalid)
         .count()
         == 1;
-    let expiry = (summary.checks.first().filter(|_| is_alone))
+    let expiry = (summary.model_check().filter(|_| is_alone))
         .and_then(|it| expiring_keys::hint(expected, run.history, it));
     let remarks = (late_work.into_iter().chain(recovery.remark.clone()))
         .chain(nodes.remarks.clone())
@@ -289,23 +288,28 @@ fn facts(run: &Case<'_>, summary: &Summary) -> Vec<(String, String)> {
         Work::Done(_) => None,
     });
     let differ_since = run.measured.cluster.replicas_differ_since();
-    let facts = [
+    let notes = [
         (actual_message_latency::CARRIED, carried),
-        (
-            MACHINE,
-            standstill.map(|ns| format!("the machine stood still for {} s", ns / 1_000_000_000)),
-        ),
-        (LEAK, run.measured.leak.clone()),
         (NOT_SETTLED, in_doubt),
         (NOT_CONVERGED, recovery.unsettled.clone()),
         ("replicas differ since", differ_since.map(|it| clock(it, 3))),
     ];
-    let facts = facts.into_iter().filter_map(|(name, text)| Some((name, text?)));
-    (facts.chain(liveness::facts(run)))
-        .map(|(name, text)| (name.to_owned(), text))
-        .chain(run.measured.figures.iter().flat_map(Figures::facts))
-        .chain(remarks::facts(&Vec::from_iter(remarks), summary.verdict))
-        .collect()
+    let notes = notes.into_iter().filter_map(|(name, text)| Some((name, text?)));
+    let own = Facts {
+        machine_stood_still: standstill
+            .map(|ns| format!("the machine stood still for {} s", ns / 1_000_000_000)),
+        leak: run.measured.leak.clone(),
+        ..notes.collect()
+    };
+    own.and(liveness::facts(run))
+        .and(
+            run.measured
+                .figures
+                .as_ref()
+                .map(Figures::facts)
+                .unwrap_or_default(),
+        )
+        .and(remarks::facts(&Vec::from_iter(remarks), summary.verdict))
 }
 
 fn breach(run: &Case<'_>) -> Option<CheckOutcome> {

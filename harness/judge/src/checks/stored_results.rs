@@ -3,9 +3,6 @@
 use partita_checker::{Analysis, Verdict};
 use partita_stored_run::Summary;
 
-/// The fact that names the checks whose stored results count.
-pub const FACT: &str = "these results are the run's own, since it did not store all that they rest on";
-
 /// A stored result counts if its check could not be made again, or had more to go by. So less evidence never makes a pass.
 pub(super) fn added(mut summary: Summary, stored: &[Analysis]) -> Summary {
     use Verdict::{Invalid, NotExercised, Unknown, Valid};
@@ -35,7 +32,7 @@ pub(super) fn added(mut summary: Summary, stored: &[Analysis]) -> Summary {
         taken.push(&*old.checker);
     }
     if !taken.is_empty() {
-        summary.facts.insert(FACT.into(), taken.join(", "));
+        summary.facts.stored_results = Some(taken.join(", "));
     }
     summary
 }

@@ -156,7 +156,7 @@ mod tests {
 
     #[test]
     fn a_dead_group_is_no_pass_and_is_the_outage_that_is_shown() {
-        let shown = &measured(12, 0, false).facts()[0].1;
+        let shown = &measured(12, 0, false).facts().outage.unwrap();
         assert!(shown.starts_with("for 10.8 s group 2 had no leader"), "{shown}");
         let untested = "not exercised: no node but n1 has ever led group 2";
         assert!(told(7, 0, false).unwrap().starts_with(untested));

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use partita_history::clock;
 use partita_stored_run::CheckOutcome::{self, Invalid, Skipped, Unknown};
-use partita_stored_run::{CheckKind, DEPOSITIONS, Held, LONG_OUTAGE, OUTAGE, STANDSTILL, Site};
+use partita_stored_run::{CheckKind, Facts, Held, Site};
 
 use partita_stored_run::evidence::USUAL_LIMIT;
 use partita_stored_run::groups::named;
@@ -271,8 +271,8 @@ impl Liveness {
         }
     }
 
-    /// The longest outage, and what a promise would have made a violation, each under the name of its fact.
-    pub(crate) fn facts(&self) -> Vec<(&'static str, String)> {
+    /// The longest outage, and what a promise would have made a violation.
+    pub(crate) fn facts(&self) -> Facts {
         let conditions = &self.conditions;
         // An outage of the whole cluster is a slightly longer one of each part.
         let whole = self.longest_outage().map_or(0, |it| it.length);
@@ -302,15 +302,12 @@ impl Liveness {
             .map(|it| advise(Words(conditions).standstill(it), PROMISE));
         let depositions = self.many_depositions().filter(|_| !conditions.stable_leader);
         let depositions = depositions.map(|it| advise(Words(conditions).depositions(it), PROMISE_OF_LEADER));
-        let facts = [
-            (OUTAGE, Some(longest)),
-            (LONG_OUTAGE, outage.filter(|_| self.without_promise().is_none())),
-            (STANDSTILL, standstill),
-            (DEPOSITIONS, depositions),
-        ];
-        facts
-            .into_iter()
-            .filter_map(|(name, text)| Some((name, text?)))
-            .collect()
+        Facts {
+            outage: Some(longest),
+            long_outage: outage.filter(|_| self.without_promise().is_none()),
+            stuck_replica: standstill,
+            unstable_leader: depositions,
+            ..Facts::default()
+        }
     }
 }

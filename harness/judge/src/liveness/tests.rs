@@ -159,7 +159,7 @@ fn an_outage_names_the_healthy_nodes_and_the_fault_and_fails_only_if_promised() 
     );
     (liveness.conditions.max_outage, liveness.conditions.stable_leader) = (None, false);
     assert_eq!(liveness.checks(), []);
-    assert!(liveness.facts()[1].1.starts_with(&format!(
+    assert!(liveness.facts().long_outage.unwrap().starts_with(&format!(
         "{told}. To make that a violation, pass `--max-outage 3s`"
     )));
     assert_eq!(Case::well().violations(), []);
@@ -204,10 +204,10 @@ fn a_run_without_an_outage_names_the_faults_whose_time_was_not_measured() {
     };
     let told = "none of 0.2 s or more while a majority was healthy";
     assert_eq!(
-        case.measure().facts()[0].1,
+        case.measure().facts().outage.unwrap(),
         format!("{told}, not counting the time that `reject` may have affected")
     );
-    assert_eq!(Case::well().measure().facts()[0].1, told);
+    assert_eq!(Case::well().measure().facts().outage.unwrap(), told);
 }
 
 #[test]
@@ -290,7 +290,7 @@ fn an_outage_is_not_put_down_to_a_fault_that_came_later() {
         Vec::from_iter(liveness.longest_outages().by_fault.keys()),
         ["partition"]
     );
-    let told = &liveness.facts()[0].1;
+    let told = &liveness.facts().outage.unwrap();
     assert!(
         told.contains(
             "between n1 and n2 until 2.5 s and n1 was blocked by its disk (`stuck-fsync`) from 13.0 s"

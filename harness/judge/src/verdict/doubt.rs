@@ -2,7 +2,7 @@
 
 use partita_checker::{Analysis, Verdict};
 use partita_stored_run::evidence::{Doubt, NEVER_RIGHT};
-use partita_stored_run::{CONTROL, CheckKind, LAG, Summary};
+use partita_stored_run::{CheckKind, Summary};
 
 fn concerns(doubt: &Doubt, check: CheckKind) -> bool {
     use CheckKind::{Members, Processes, Recovery, Settle};
@@ -80,7 +80,7 @@ pub(super) fn applied(doubt: &Doubt, mut summary: Summary) -> Summary {
         weaken(doubt, check);
         let note = match doubt {
             // The run has the same explanation.
-            Doubt::FailsAlone { .. } if summary.facts.contains_key(LAG) => continue,
+            Doubt::FailsAlone { .. } if summary.facts.lagging_node.is_some() => continue,
             // The headline has just told the same invariant.
             Doubt::FailsAlone { suspects, checks, .. } if checks[..] == [CheckKind::Consensus] => {
                 format!("it also fails {suspects}")
@@ -93,7 +93,7 @@ pub(super) fn applied(doubt: &Doubt, mut summary: Summary) -> Summary {
             Doubt::NeverRight(_, shown) => format!("with one client and no fault: {shown}"),
             _ => continue,
         };
-        summary.facts.insert(CONTROL.into(), note);
+        summary.facts.control = Some(note);
     }
     summary
 }

@@ -68,6 +68,7 @@ pub fn fail(mut summary: Summary, error: &anyhow::Error) -> Summary {
     summary.exit_code = summary.verdict.exit_code();
     summary.reason = with_causes(error);
     summary.violations.clear();
+    summary.facts.missing_failover = None;
     summary
 }
 
@@ -156,8 +157,7 @@ fn reason_for_pass(summary: &Summary) -> String {
     }
     let ok = counted(ok, "successful operation");
     let level = summary
-        .checks
-        .first()
+        .model_check()
         .and_then(|check| Model::by_name(&check.model)?.level());
     if let Some(level) = level.filter(|&level| level != ObjectLevel::Linearizable) {
         return format!("{}: {ok}, {faults}", level.adjective());

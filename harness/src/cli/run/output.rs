@@ -9,16 +9,14 @@ use partita_reports::{Part, Report, Screen};
 use partita_stored_run::Summary;
 
 use super::super::{print, print_painted, say, terminal, units};
-use crate::judge::{broken_clients, remarks};
+use crate::judge::remarks;
 use crate::maelstrom::store;
 use crate::os::files;
 use crate::os::own_executable::quoted;
-use crate::reproduce::{exact_replay, on_ext4};
 use crate::run::cluster::setup::RunContext;
 use crate::run::finish::after_verdict;
 use crate::run::finish::conclusion::Audience;
 use crate::run::progress::OnInterrupt;
-use crate::run::virtual_time::departures;
 
 /// What Ctrl-C does before there is a verdict. The nodes end with this process.
 pub(super) fn without_verdict(directory: &Path, quiet: bool) -> OnInterrupt {
@@ -152,13 +150,12 @@ impl Output<'_> {
 
 /// What the harness has to say beside the result, by name.
 fn all_remarks(summary: &Summary) -> Vec<(&'static str, &String)> {
-    let departures = (!after_verdict::is_plain_pass(summary)).then_some(departures::FACT);
-    let names = (broken_clients::FACTS.into_iter())
-        .chain(exact_replay::FACTS)
-        .chain([on_ext4::FACT])
-        .chain(departures);
-    let facts = names.filter_map(|name| Some((name, summary.facts.get(name)?)));
-    remarks::shown(summary).chain(facts).collect()
+    let (facts, is_plain_pass) = (&summary.facts, after_verdict::is_plain_pass(summary));
+    remarks::shown(summary)
+        .chain(facts.of_clients())
+        .chain(facts.of_repeats())
+        .chain(facts.of_virtual_time().filter(|_| !is_plain_pass))
+        .collect()
 }
 
 fn whole_remark((name, text): (&str, &String)) -> String {

@@ -14,7 +14,6 @@ use super::arguments::Arguments;
 use crate::cli::{Failure, last_run, print, print_json, run_options};
 use crate::os::own_executable::{command, quoted};
 use crate::plan::{OnViolation, Plan, RunRequest, node_names, option_values};
-use crate::reproduce::exact_replay;
 use crate::run::cluster::program_fingerprints::Programs;
 use crate::run::progress::{OnInterrupt, Progress};
 use crate::run::virtual_time::guided_faults;
@@ -190,9 +189,9 @@ fn text(arguments: &Arguments, totals: &Totals) -> String {
             RunFile::Report.of(&kept.run_dir).display()
         );
         if kept.verdict == Verdict::Invalid {
-            let second = kept.facts.get(exact_replay::FACT).map_or("", String::as_str);
+            let second = kept.facts.second_run.as_deref().unwrap_or_default();
             let shrink = command(&["shrink".into(), kept.run_dir.display().to_string()]);
-            text += &format!("  {}: {second}\n  smaller: {shrink}\n", exact_replay::FACT);
+            text += &format!("  second run: {second}\n  smaller: {shrink}\n");
         } else if totals.found.contains_key(seed) {
             text += &format!("  it does not repeat: from its plan it was {}\n", kept.verdict);
         }

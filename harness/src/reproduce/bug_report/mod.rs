@@ -27,14 +27,13 @@ use partita_secrets::patterns::mask;
 use partita_secrets::{Secret, find};
 use partita_stored_run::node_directory;
 use partita_stored_run::secrets::{self, load_hidden};
-use partita_stored_run::{RunFile, Summary};
+use partita_stored_run::{Facts, RunFile, Summary};
 use serde::Deserialize;
 
 use self::placeholders::Placeholders;
 use self::portable_plan::StoredPlan;
 use self::programs::Programs;
 use super::small_run::{self, SMALL_PLAN};
-use super::{exact_replay, on_ext4};
 use crate::os::output::{self, Kind, Output};
 use crate::os::{files, own_executable};
 use crate::run::finish::after_verdict::is_plain_pass;
@@ -84,15 +83,13 @@ pub(crate) fn write(run: &Report<'_>, into: &Path) -> Result<Written, Failure> {
     };
     let mut shrunk = load_hidden(&small).map_err(Failure::usage)?;
     let original: Summary = partita_stored_run::verdict(found).map_err(Failure::usage)?;
-    for name in [on_ext4::FACT, exact_replay::FACT, exact_replay::REAL_TIME] {
-        let fact = original
-            .facts
-            .get(name)
-            .map(|it| format!("for the original run, which is not attached: {it}"));
-        if let Some(fact) = fact {
-            shrunk.summary.facts.entry(name.to_owned()).or_insert(fact);
-        }
-    }
+    let repeats = (original.facts.of_repeats()).map(|(name, text)| {
+        (
+            name,
+            format!("for the original run, which is not attached: {text}"),
+        )
+    });
+    shrunk.summary.facts = Facts::from_iter(repeats).and(shrunk.summary.facts);
     write_about(&Report::of(&shrunk), &small, found, into)
 }
 

@@ -150,7 +150,6 @@ mod tests {
     use partita_reports::bug_report::Program;
 
     use super::*;
-    use crate::os::files::TARGET_VERSION;
 
     #[test]
     fn it_says_what_is_missing_and_tries_until_the_violation_shows() {
@@ -169,7 +168,7 @@ mod tests {
         };
         let summary = Summary {
             verdict: Verdict::Invalid,
-            facts: [(TARGET_VERSION.into(), "`kv` 1.2".into())].into(),
+            facts: [("target version", "`kv` 1.2")].into_iter().collect(),
             ..Summary::default()
         };
         fs::create_dir(home.path().join("bug")).unwrap();

@@ -10,7 +10,7 @@ use partita_reports::Report;
 pub(super) use partita_stored_run::cause::SMALL_PLAN;
 use partita_stored_run::cause::{self, Cause, Established};
 use partita_stored_run::secrets::load_hidden;
-use partita_stored_run::{FORMAT, RunFile, SHRUNK_STEPS, Summary};
+use partita_stored_run::{FORMAT, RunFile, Summary};
 
 use super::starts;
 use crate::ending::{self, Hooks, Stage};
@@ -44,7 +44,7 @@ pub(super) fn keep(
         let file = from_here(folder).join(RunFile::Plan.name()).display().to_string();
         summary.command = command(&["run".into(), "--plan".into(), file]);
         if plan.steps.is_some() {
-            summary.facts.insert(SHRUNK_STEPS.into(), lines(plan).join("\n"));
+            summary.facts.shrunk_steps = Some(lines(plan).join("\n"));
         }
         let history = partita_stored_run::history(folder)?.unwrap_or_default();
         if let Some(diagram) = traffic::diagram(folder, &summary, &history) {

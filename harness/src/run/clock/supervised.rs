@@ -4,10 +4,9 @@
 //! time beside the servers. The controller conducts the test as in any run, and hands over what it has observed. The supervisor then
 //! checks the history and writes the report, in real time.
 
-use std::collections::BTreeMap;
-
 use anyhow::{Context, anyhow};
 use partita_nemesis::{Cluster, virtual_servers};
+use partita_stored_run::Facts;
 use serde::{Deserialize, Serialize};
 
 use super::ClockContext;
@@ -23,7 +22,7 @@ struct Handover {
     seen: Result<Option<Seen>, String>,
     time_zero_us: Option<i64>,
     failed_test_case: Option<Vec<TestCaseStep>>,
-    facts: BTreeMap<String, String>,
+    facts: Facts,
 }
 
 /// In the controller: hands over, and so ends this process.
@@ -95,7 +94,7 @@ pub(super) fn supervise(
     let Some(handover) = handover else {
         return Ok(None);
     };
-    run.facts.extend(handover.facts);
+    run.facts.add(handover.facts);
     *zero = zero.map(|it| TimeZero {
         us: handover.time_zero_us.unwrap_or(it.us),
         ..it

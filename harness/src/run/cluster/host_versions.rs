@@ -9,7 +9,6 @@ use partita_nemesis::{Cluster, CommandSpec};
 use partita_stored_run::RunFile;
 
 use super::setup::RunContext;
-use crate::os::files::TARGET_VERSION;
 use crate::registry::target_and_fault_lookup::folder_of_definition;
 
 /// Prints the checksum of the program `$0`, which stands for the version where a definition has no command for that.
@@ -35,7 +34,7 @@ pub(crate) fn record(run: &RunContext<'_>, cluster: &Cluster) {
     } else if hosts.contains_key(&None) {
         text = format!("{} on the controller; {text}", run.programs.first.version);
     }
-    run.facts.note(TARGET_VERSION, text);
+    run.facts.set(|it| it.target_version = Some(text));
 }
 
 /// The command that prints the version; none if the hosts run a copy of the controller's program.

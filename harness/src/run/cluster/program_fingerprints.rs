@@ -8,6 +8,7 @@ use std::sync::Arc;
 use partita_nemesis::containers::Container;
 use partita_nemesis::image::Image;
 use partita_nemesis::sandbox::SearchPath;
+use partita_stored_run::Facts;
 use partita_targets::{Options, Program};
 
 /// The programs of a plan's nodes.
@@ -25,21 +26,22 @@ pub(crate) struct Programs {
 
 impl Programs {
     /// The facts that identify the programs in a report.
-    pub(crate) fn facts(&self) -> Vec<(&'static str, String)> {
-        let mut facts = vec![(crate::os::files::TARGET_VERSION, self.first.version.clone())];
+    pub(crate) fn facts(&self) -> Facts {
+        let mut facts = Facts {
+            target_version: Some(self.first.version.clone()),
+            other_program: (self.other.as_ref()).map(|it| format!("{}, {}", identify(it), it.version)),
+            ..Facts::default()
+        };
         // The version is enough for a program that the target found by itself.
         if self.options.binary.is_some() || self.other.is_some() {
-            facts.push(("program", identify(&self.first)));
-        }
-        if let Some(other) = &self.other {
-            facts.push(("other program", format!("{}, {}", identify(other), other.version)));
+            facts.note("program", identify(&self.first));
         }
         if !self.containers.is_empty() {
             let each = self
                 .containers
                 .iter()
                 .map(|(node, container)| format!("{node} is {container}"));
-            facts.push(("containers", Vec::from_iter(each).join(". ")));
+            facts.note("containers", Vec::from_iter(each).join(". "));
         }
         facts
     }

@@ -172,7 +172,7 @@ impl<'a> RunContext<'a> {
             network: self.clock.network(self.clock_context()),
             started: format_rfc3339_seconds(self.times.started()).to_string(),
             time_zero_us: zero.map(|it| it.us),
-            facts: self.sandbox.facts().into_iter().chain(self.facts.all()).collect(),
+            facts: partita_stored_run::Facts::from(self.sandbox.facts()).and(self.facts.all()),
         }
     }
 }

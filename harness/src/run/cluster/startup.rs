@@ -58,9 +58,7 @@ pub(crate) struct Needs {
 /// Brings up the hosts and the network.
 pub(crate) async fn connect(run: &RunContext<'_>) -> anyhow::Result<Arc<Cluster>> {
     let plan = run.plan;
-    for (name, text) in run.programs.facts() {
-        run.facts.note(name, text);
-    }
+    run.facts.add(run.programs.facts());
     let left_out = plan.missed_faults().map(|(fault, why)| format!("{fault}: {why}"));
     run.facts
         .list("left out of the faults", &Vec::from_iter(left_out));

@@ -9,7 +9,7 @@ use partita_checker::Verdict;
 use partita_checker::findings::Findings;
 use partita_history::History;
 use partita_reports::Report;
-use partita_stored_run::{LONG_LOGS, Summary, times};
+use partita_stored_run::{Summary, times};
 
 use super::after_verdict;
 use super::judging::Judging;
@@ -17,7 +17,7 @@ use crate::ending::{self, Ended, Hooks, Stage};
 use crate::run::cluster::setup::RunContext;
 use crate::run::directory;
 use crate::run::observe::phase_timings::PhaseTimer;
-use crate::run::virtual_time::departures::{self, Departures};
+use crate::run::virtual_time::departures::Departures;
 use crate::verdict;
 
 /// The progress message while only the report is missing.
@@ -67,7 +67,7 @@ impl Conclusion<'_> {
     pub(crate) fn conclude(&self, ran: Ran) -> anyhow::Result<Summary> {
         let (run, departures) = (self.run, &ran.departures);
         if let Some(text) = departures.describe().filter(|_| ran.judging.is_ok()) {
-            run.facts.note(departures::FACT, text);
+            run.facts.set(|it| it.unlike_linux = Some(text));
         }
         // The repeats may take long, and be interrupted.
         self.warn(
@@ -88,7 +88,7 @@ impl Conclusion<'_> {
         if !run.plan.virtual_time && !run.plan.target.facts().relays_messages {
             // A log that can't be shortened stays as it is.
             if let Ok(Some(note)) = directory::long_logs::shorten(&run.directory, &summary) {
-                run.facts.note(LONG_LOGS, note);
+                run.facts.set(|it| it.long_logs = Some(note));
             }
         }
         self.end(summary, judged)

@@ -51,7 +51,7 @@ pub(crate) async fn keep(
 
 /// The first check that has an anomaly. If that may be the model's, this waits for its explanation.
 async fn check_with_anomaly(run: &RunContext<'_>, judging: &mut Judging) -> Option<Analysis> {
-    if judging.verdict.summary.checks.first()?.verdict == Verdict::Invalid {
+    if judging.verdict.summary.model_check()?.verdict == Verdict::Invalid {
         judging.explain(run).await;
     }
     let mut checks = judging.verdict.summary.checks.iter();

@@ -13,7 +13,6 @@ use partita_nemesis::diagnostics::{
 };
 use partita_nemesis::{Cluster, CommandSpec};
 use partita_stored_run::node_directory;
-use partita_stored_run::{DIAGNOSTICS, DISK_AT_CRASH};
 use partita_targets::{ClusterTarget, Node};
 
 use super::crash_choice::Choice;
@@ -113,9 +112,7 @@ pub(crate) fn save(
         .filter_map(|(crash, nodes)| Some(format!("{}, after {crash}", folders(nodes, DATA_AT_CRASH)?)));
     let disks = kept.chain(not_kept);
     let disks = disks.reduce(|all, next| format!("{all}; {next}"));
-    for (name, text) in [(DIAGNOSTICS, diagnostics), (DISK_AT_CRASH, disks)] {
-        facts.extend(text.map(|text| (name.to_owned(), text)));
-    }
+    facts.set(|it| (it.diagnostics, it.disk_at_crash) = (diagnostics, disks));
     Ok(())
 }
 

@@ -104,7 +104,9 @@ impl Judging {
     /// # Errors
     /// When the online checker disagrees.
     pub(crate) fn agreed(self) -> anyhow::Result<Judging> {
-        self.online.agree(&self.verdict.summary.checks[0])?;
+        if let Some(check) = self.verdict.summary.model_check() {
+            self.online.agree(check)?;
+        }
         Ok(self)
     }
 

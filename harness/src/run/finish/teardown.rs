@@ -8,9 +8,9 @@ use anyhow::{Context, bail, ensure};
 use partita_history::printable;
 use partita_nemesis::{Cluster, UnexpectedExit};
 use partita_secrets::hide;
+use partita_stored_run::NOT_RECOVERED;
 use partita_stored_run::evidence::{Crash, Evidence, Exits, Load, LoggedError, Logs, Recovery};
 use partita_stored_run::node_record::{Entry, Event, NodeRecord};
-use partita_stored_run::{CRASH, EXCUSED_EXITS, NOT_RECOVERED, STACK};
 
 use crate::os::files;
 use crate::run::cluster::setup::RunContext;
@@ -140,10 +140,10 @@ fn exits(
             };
             let (node, said) = (&crash.node, readable(&crash.last_words));
             run.facts
-                .note(CRASH, format!("{node} {did} in `{function}`: {said}"));
+                .set(|it| it.crash = Some(format!("{node} {did} in `{function}`: {said}")));
         }
         if !crash.stack.is_empty() {
-            run.facts.note(STACK, crash.stack.clone());
+            run.facts.set(|it| it.stack = Some(crash.stack.clone()));
         }
     }
     if let Some(failure) = recovery.failures.first() {
@@ -162,7 +162,8 @@ fn exits(
         (excused.len() > EXCUSED_MAX)
             .then(|| format!("and {} more, in the report", excused.len() - EXCUSED_MAX)),
     );
-    run.facts.list(EXCUSED_EXITS, &shown);
+    run.facts
+        .set(|it| it.excused_exits = (!shown.is_empty()).then(|| shown.join("; ")));
     // Later exits may follow from the first. A node that may exit matters only if the cluster did not recover.
     let counts = |node: &str, pid| match &first {
         Some(first) => (first.node.as_str(), first.pid) == (node, pid),

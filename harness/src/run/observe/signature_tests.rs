@@ -83,7 +83,7 @@ fn of_earlier_run(not_recovered: &str, is_replica_behind: bool) -> Evidence {
     let run = tempfile::tempdir().unwrap();
     let verdict = Summary {
         checks: vec![failed("recovery")],
-        facts: [(NOT_RECOVERED.into(), not_recovered.into())].into(),
+        facts: [(NOT_RECOVERED, not_recovered)].into_iter().collect(),
         ..Summary::default()
     };
     partita_stored_run::write_verdict(run.path(), &verdict).unwrap();

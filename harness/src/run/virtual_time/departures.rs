@@ -7,9 +7,6 @@ use partita_nemesis::Cluster;
 
 use crate::verdict;
 
-/// The fact that names them.
-pub(crate) const FACT: &str = "unlike Linux";
-
 /// Each as a clause.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Departures {

@@ -170,7 +170,7 @@ pub(super) fn of_run(
             nodes: nodes.clone(),
             network: "simulated".into(),
             time_zero_us: Some(0),
-            facts,
+            facts: facts.into(),
             ..Identity::default()
         },
         expected: Expected {

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use partita_history::{clock, printable};
-use partita_stored_run::{Run, WARNINGS};
+use partita_stored_run::Run;
 use serde::{Deserialize, Serialize};
 
 use partita_stored_run::LongestOutages;
@@ -28,9 +28,7 @@ struct Warning {
 
 impl Warnings {
     pub(super) fn of(run: &Run, values: &[String]) -> Warnings {
-        let facts = WARNINGS
-            .into_iter()
-            .filter_map(|name| Some((name.to_owned(), run.summary.facts.get(name)?.clone())));
+        let facts = (run.summary.facts.warnings()).map(|(name, what)| (name.to_owned(), what.clone()));
         let had = facts.map(|(name, what)| {
             let (run, values) = (run.summary.run.clone(), values.to_vec());
             (

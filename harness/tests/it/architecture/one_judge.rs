@@ -65,10 +65,9 @@ fn no_step_is_handed_a_summary_or_evidence_to_change() {
 }
 
 #[test]
-fn no_fact_or_reason_decides_anything() {
+fn no_sentence_decides_anything() {
     let reads = |it: &[&str]| match it {
-        ["facts", ".", call] => ["get", "contains_key", "remove"].contains(call),
-        ["facts", "[", _] => true,
+        [".", "sentences", "("] => true,
         ["reason", ".", call] => [
             "contains",
             "starts_with",
@@ -79,20 +78,8 @@ fn no_fact_or_reason_decides_anything() {
         .contains(call),
         _ => false,
     };
-    // These only show a fact, or avoid saying something twice.
-    let allowed = [
-        "check/of_run",
-        "cli/hunt",
-        "cli/run/output",
-        "cli/simulate/maelstrom",
-        "judge/remarks",
-        "judge/verdict/doubt",
-        "reproduce/bug_report/mod",
-        "results/shards",
-        "search/hunt/warnings",
-        "search/node_search",
-        "serve/side_by_side",
-    ];
+    // These only avoid saying something twice.
+    let allowed = ["judge/remarks", "search/node_search"];
     assert_eq!(harness_files_with(reads), allowed, "store it as evidence");
 }
 

@@ -284,8 +284,8 @@ pub(super) fn summary(events: &[Event], course: &Course, name: &str) -> Summary 
             ("kernel", "6.12.8"),
             ("first operation after", "1.9 s"),
         ]
-        .map(|(name, fact)| (name.to_owned(), fact.to_owned()))
-        .into(),
+        .into_iter()
+        .collect(),
         ..Summary::default()
     }
 }

@@ -327,7 +327,7 @@ pub(crate) fn hostile() -> Sample {
         text.push_str(HOSTILE);
     }
     summary.not_exercised = vec![HOSTILE.into()];
-    summary.facts = [(HOSTILE.to_owned(), HOSTILE.to_owned())].into();
+    summary.facts = [(HOSTILE, HOSTILE)].into_iter().collect();
     summary.nodes = vec![HOSTILE.into()];
     summary.faults = summary
         .faults

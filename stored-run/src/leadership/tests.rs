@@ -1,8 +1,8 @@
 use partita_history::{DirectedLink, Event, EventType, FaultEffect, FaultValue, OpEvent};
 use partita_history::{FaultOutcome, FaultPhase};
-use partita_stored_run::NodeLog;
 
 use super::*;
+use crate::{NodeLog, Run};
 
 const MS: u64 = 1_000_000;
 const END: u64 = 12_000;
@@ -78,7 +78,7 @@ fn log(run: &mut Run, node: &str, lines: &[&str]) {
 }
 
 fn of(run: &Run) -> LeaderHistory {
-    leadership(run, &Timeline::of_run(run), END * MS).unwrap()
+    leadership(&run.summary, &run.history, &Timeline::of_run(run), END * MS).unwrap()
 }
 
 /// From, to, why, and who was next; in milliseconds.
@@ -254,59 +254,6 @@ fn a_paused_leader_leads_nobody_though_its_answer_only_comes_late() {
 }
 
 #[test]
-fn a_system_without_terms_has_no_term_0() {
-    let run = run(|_, node| (node == "n1").then_some(0), |_, _| false);
-    let page = serde_json::to_string(&crate::view::contents(&crate::Report::of(&run)).page).unwrap();
-    assert!(page.contains(r#""role":"leader","term":null"#), "{page}");
-    assert!(!page.contains(r#""term":0"#), "{page}");
-}
-
-#[test]
-fn a_leader_that_was_hit_and_never_changed_is_noted_everywhere() {
-    let links = ["n1>n2", "n2>n1", "n1>n3", "n3>n1"];
-    let hit = |leads: &dyn Fn(u64, &str) -> Option<u64>, victim: &str| {
-        let mut run = run(leads, |_, _| false);
-        run.summary.verdict = partita_checker::Verdict::Valid;
-        run.history.faults = fault("pause", &[victim], &[], 1_050, 1_950).into();
-        if victim == "n1" {
-            run.history
-                .faults
-                .extend(fault("partition", &["n1"], &links, 3_000, 5_500));
-        }
-        run
-    };
-    let stays = |_: u64, node: &str| (node == "n1").then_some(1);
-    let run = hit(&stays, "n1");
-    let note = crate::no_failover(&run).unwrap();
-    let told = "The leader, n1, was hit 2 times and never changed, although it was away for up to 2.5 s";
-    assert!(
-        note.starts_with(told) && note.contains("--nemesis-interval"),
-        "{note}"
-    );
-    let page = serde_json::to_string(&crate::view::contents(&crate::Report::of(&run)).page).unwrap();
-    for shown in [crate::text(&run, 400, false), crate::markdown(&run), page] {
-        assert!(shown.contains(told) && !shown.contains("weakly"), "{shown}");
-    }
-    assert_eq!(
-        crate::no_failover(&hit(&stays, "n2")),
-        None,
-        "only a follower was hit"
-    );
-    let mut outage = hit(&stays, "n1");
-    outage.history.faults = fault("pause", &["n1", "n2", "n3"], &[], 1_050, 1_950).into();
-    assert_eq!(
-        crate::no_failover(&outage).unwrap(),
-        "No failover was tested: whenever the leader, n1, was hit, too few nodes were left to take over."
-    );
-    let moves = |ms: u64, node: &str| match (ms, node) {
-        (..5_600, "n1") => Some(1),
-        (4_000.., "n2") => Some(2),
-        _ => None,
-    };
-    assert_eq!(crate::no_failover(&hit(&moves, "n1")), None);
-}
-
-#[test]
 fn a_deposed_leader_does_not_hide_a_later_one() {
     // The old leader never hears of the new one, which is killed in its turn.
     let leads = |ms: u64, node: &str| match (ms, node) {
@@ -325,5 +272,8 @@ fn a_deposed_leader_does_not_hide_a_later_one() {
 #[test]
 fn nobody_leads_where_nobody_says_so() {
     let run = run(|_, _| None, |_, _| false);
-    assert_eq!(leadership(&run, &Timeline::of_run(&run), END * MS), None);
+    assert_eq!(
+        leadership(&run.summary, &run.history, &Timeline::of_run(&run), END * MS),
+        None
+    );
 }

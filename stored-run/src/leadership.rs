@@ -14,18 +14,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::{Excluded, Unbounded};
 
-use partita_history::Injection;
-use partita_history::{FaultEvent, Operation, Outcome};
-use partita_stored_run::history_queries::{began, were};
-use partita_stored_run::measures::Writes;
-use partita_stored_run::timeline::{Timeline, is_pause, leads, with_pauses};
-use partita_stored_run::{Metric, Run};
+use partita_history::{FaultEvent, History, Injection, Operation, Outcome};
 
-use crate::anomaly_context::{self, NoMajority};
+use crate::cuts::{NoMajority, without_majority};
+use crate::history_queries::{began, were};
+use crate::measures::Writes;
+use crate::timeline::{Timeline, is_pause, leads, with_pauses};
+use crate::{Metric, Summary};
 
 /// Why a leadership ended.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum End {
+pub enum End {
     /// The node reported another role.
     SteppedDown,
     /// A fault hit the node, and it stopped answering. The text follows "n1 was".
@@ -67,60 +66,60 @@ impl Reign {
 
 /// A stretch of time without a leader, in nanoseconds.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Gap {
-    pub(crate) from: u64,
-    pub(crate) to: u64,
+pub struct Gap {
+    pub from: u64,
+    pub to: u64,
     /// The previous leader, and why its leadership ended.
-    pub(crate) last: String,
-    pub(crate) why: End,
+    pub last: String,
+    pub why: End,
     /// The next leader and its term; none if there was none until the end.
-    pub(crate) next: Option<(String, Option<u64>)>,
+    pub next: Option<(String, Option<u64>)>,
 }
 
 /// A change of leader.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Change {
-    pub(crate) node: String,
-    pub(crate) term: Option<u64>,
-    pub(crate) at: u64,
+pub struct Change {
+    pub node: String,
+    pub term: Option<u64>,
+    pub at: u64,
     /// How long there was no leader before; 0 if one followed the other at once.
-    pub(crate) without_ns: u64,
+    pub without_ns: u64,
 }
 
 /// The leaders of a run, and the gaps between them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct LeaderHistory {
+pub struct LeaderHistory {
     /// The first leader.
-    pub(crate) first: String,
-    pub(crate) changes: Vec<Change>,
-    pub(crate) gaps: Vec<Gap>,
+    pub first: String,
+    pub changes: Vec<Change>,
+    pub gaps: Vec<Gap>,
     /// From the first leadership to the end, in nanoseconds.
-    pub(crate) watched_ns: u64,
+    pub watched_ns: u64,
 }
 
 impl LeaderHistory {
     /// How long there was no leader, in all.
-    pub(crate) fn without_ns(&self) -> u64 {
+    pub fn without_ns(&self) -> u64 {
         self.gaps.iter().map(|gap| gap.to - gap.from).sum()
     }
 
     /// The longest time without a leader.
-    pub(crate) fn longest_ns(&self) -> u64 {
+    pub fn longest_ns(&self) -> u64 {
         self.gaps.iter().map(|gap| gap.to - gap.from).max().unwrap_or(0)
     }
 }
 
 /// The times at which each node acknowledged writes, in order. They show that it still led.
-pub(crate) struct Acknowledgements<'a>(BTreeMap<&'a str, Vec<u64>>);
+struct Acknowledgements<'a>(BTreeMap<&'a str, Vec<u64>>);
 
 impl<'a> Acknowledgements<'a> {
     /// Empty if it is unknown which operations are writes.
-    pub(crate) fn of(run: &'a Run) -> Acknowledgements<'a> {
+    fn of(summary: &Summary, history: &'a History) -> Acknowledgements<'a> {
         let mut acks: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
-        if let Some(writes) = Writes::of(&run.summary.checks, &run.history) {
+        if let Some(writes) = Writes::of(&summary.checks, history) {
             let is_sign =
                 |operation: &Operation<'_>| operation.outcome == Outcome::Ok && writes.has(operation);
-            for operation in run.history.operations().filter(is_sign) {
+            for operation in history.operations().filter(is_sign) {
                 if let (Some(node), Some(ended)) = (operation.node, operation.completed) {
                     acks.entry(node).or_default().push(ended.time);
                 }
@@ -139,11 +138,16 @@ impl<'a> Acknowledgements<'a> {
 }
 
 /// The leaders up to `until`, in nanoseconds; none if no node ever reported that it leads.
-pub(crate) fn leadership(run: &Run, timeline: &Timeline, until: u64) -> Option<LeaderHistory> {
-    let (faults, nodes) = (Vec::from_iter(run.history.applied_faults()), &run.summary.nodes);
-    let acks = Acknowledgements::of(run);
+pub fn leadership(
+    summary: &Summary,
+    history: &History,
+    timeline: &Timeline,
+    until: u64,
+) -> Option<LeaderHistory> {
+    let (faults, nodes) = (Vec::from_iter(history.applied_faults()), &summary.nodes);
+    let acks = Acknowledgements::of(summary, history);
     let mut by_node: BTreeMap<&str, Vec<&Metric>> = BTreeMap::new();
-    let metrics = with_pauses(&timeline.samples, &run.history.faults);
+    let metrics = with_pauses(&timeline.samples, &history.faults);
     for metric in metrics.iter().filter(|metric| metric.time < until) {
         by_node.entry(&metric.node).or_default().push(metric);
     }
@@ -152,7 +156,7 @@ pub(crate) fn leadership(run: &Run, timeline: &Timeline, until: u64) -> Option<L
     let nodes: Vec<String> = named.into_iter().map(str::to_owned).collect();
     let mut reigns = Vec::new();
     for (node, said) in by_node {
-        let cuts = anomaly_context::without_majority(&run.history, &nodes, node, until);
+        let cuts = without_majority(history, &nodes, node, until);
         let own = reigns_of(node, &said, &faults, &acks, until);
         reigns.extend(own.into_iter().flat_map(|reign| outside(reign, &cuts, &acks)));
     }
