@@ -65,7 +65,7 @@ pub use facts::*;
 pub use load_run::{load, load_judged};
 pub use manifest::seal;
 pub use open::{StoredRun, history, looks_like_run, open, verdict};
-pub use outcome::{CheckOutcome, CheckResults, Gap, Held};
+pub use outcome::{CheckOutcome, Held};
 pub use promise::{Promise, Standing, verdict_of};
 pub use read::{read_json, read_records};
 pub use remove::{

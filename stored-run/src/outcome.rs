@@ -1,11 +1,11 @@
-//! What a check returns: a violation, or what it observed and what it skipped. [`CheckResults::add`] alone turns that into a
-//! verdict and a sentence, so no check can pass on nothing, or keep quiet about what it left out.
+//! What a check returns: a violation, or what it observed and what it skipped. [`CheckOutcome::promises`] alone turns that into
+//! promises and their reasons, so no check can pass on nothing, or keep quiet about what it left out.
 
-use partita_checker::{Analysis, Verdict};
+use partita_checker::Verdict;
 use partita_history::counted;
 use serde::{Deserialize, Serialize};
 
-use crate::{CheckKind, EndReason};
+use crate::{CheckKind, Promise, Standing};
 
 /// The result of one check of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -146,46 +146,23 @@ impl CheckOutcome {
     }
 }
 
-/// Something that a pass does not cover.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Gap {
-    pub kind: CheckKind,
-    pub what: String,
-}
-
-/// The results of all checks of a run, in the form in which they are stored.
-#[derive(Debug, Default)]
-pub struct CheckResults {
-    /// The first with the worst verdict gives the run its reason.
-    pub checks: Vec<Analysis>,
-    pub not_exercised: Vec<String>,
-    pub gaps: Vec<Gap>,
-
-    pub ended: EndReason,
-    pub rate: crate::Rate,
-}
-
-impl CheckResults {
-    pub fn add(&mut self, kind: CheckKind, outcome: CheckOutcome) {
-        self.checks
-            .extend(outcome.judged().map(|(verdict, reason)| Analysis {
-                checker: kind.name().to_owned(),
-                verdict,
-                reason,
-                ..Analysis::default()
-            }));
-        let skipped = match outcome {
-            CheckOutcome::Held(held) if held.has_observed() => held.skipped,
-            CheckOutcome::Skipped(why) => vec![why],
-            CheckOutcome::Missing(work) => return self.not_exercised.extend(work),
-            _ => return,
-        };
-        self.gaps
-            .extend(skipped.into_iter().map(|what| Gap { kind, what }));
-    }
-}
-
 impl CheckOutcome {
+    /// How the promise of this check stands, and then each part that it has left out.
+    pub fn promises(self, kind: CheckKind) -> Vec<Promise<'static>> {
+        let own =
+            (self.judged()).map(|(verdict, reason)| Promise::new(kind.name(), Standing::of(verdict), reason));
+        let (kind, standing, parts) = match self {
+            CheckOutcome::Held(held) if held.has_observed() => (kind, Standing::NotPromised, held.skipped),
+            CheckOutcome::Skipped(why) => (kind, Standing::NotPromised, vec![why]),
+            CheckOutcome::Missing(work) => (CheckKind::Exercised, Standing::NotTested, work),
+            _ => return Vec::from_iter(own),
+        };
+        let parts = parts
+            .into_iter()
+            .map(|it| Promise::new(kind.name(), standing, it));
+        own.into_iter().chain(parts).collect()
+    }
+
     /// For tests: `invalid: ...`, `unknown: ...` and so on.
     pub fn told(&self) -> String {
         self.judged().map_or("skipped".into(), |(verdict, reason)| {
@@ -205,15 +182,17 @@ mod tests {
                 .and("in", elections, "logged election")
                 .skipping(["short terms were missed".to_owned()])
                 .or_else("Look at `term`");
-            let mut results = CheckResults::default();
-            results.add(CheckKind::Leaders, held.into());
-            let check = results.checks.remove(0);
-            (check.verdict, check.reason, results.gaps.len())
+            let promises = CheckOutcome::from(held).promises(CheckKind::Leaders);
+            (
+                promises[0].standing,
+                promises[0].reason.to_string(),
+                promises.len() - 1,
+            )
         };
         let both = "no term had two leaders, in 212 samples and in 1 logged election";
-        assert_eq!(results(212, 1), (Verdict::Valid, both.into(), 1));
+        assert_eq!(results(212, 1), (Standing::Held, both.into(), 1));
         assert_eq!(results(212, 0).1, "no term had two leaders, in 212 samples");
         let neither = "nothing shows that no term had two leaders: there was no sample and no logged election. Look at `term`";
-        assert_eq!(results(0, 0), (Verdict::NotExercised, neither.into(), 0));
+        assert_eq!(results(0, 0), (Standing::NotTested, neither.into(), 0));
     }
 }

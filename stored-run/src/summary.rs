@@ -127,15 +127,6 @@ impl Summary {
         }
     }
 
-    /// Records something that a pass does not cover.
-    pub fn add_gap(&mut self, subject: &str, what: &str) {
-        let gaps = self.facts.gaps.entry(subject.to_owned()).or_default();
-        if !gaps.contains(what) {
-            gaps.push_str(if gaps.is_empty() { "" } else { "; " });
-            gaps.push_str(what);
-        }
-    }
-
     /// The result of the workload's model; none if the history was not checked.
     pub fn model_check(&self) -> Option<&Analysis> {
         self.checks.iter().find(|it| !it.model.is_empty())

@@ -55,7 +55,7 @@ use partita_stored_run::evidence::expected::Expected;
 use partita_stored_run::evidence::{Doubt, Evidence, Extent, Identity};
 use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::{
-    CheckKind, CheckResults, Details, EndReason, Facts, LongestOutages, ReachedGroups, RunFile, Site,
+    CheckKind, CheckOutcome, Details, EndReason, Facts, LongestOutages, ReachedGroups, RunFile, Site,
     StoredRun, Summary,
 };
 
@@ -263,12 +263,12 @@ pub fn count_crash_at_start(run: &Path, failed: Summary, expected: Expected) -> 
 
 /// The verdict of a run that was ended before it had anything to judge, for this reason.
 pub fn untested(run: Identity, why: String) -> Summary {
-    let results = CheckResults {
-        ended: EndReason::Interrupted,
-        not_exercised: vec![why],
-        ..CheckResults::default()
+    let summary = Summary {
+        ended: EndReason::Interrupted.name().to_owned(),
+        ..run.into()
     };
-    verdict::decide(run.into(), &History::default(), results)
+    let promises = CheckOutcome::Missing(vec![why]).promises(CheckKind::Exercised);
+    verdict::decide(summary, &History::default(), &promises)
 }
 
 impl Judgement {

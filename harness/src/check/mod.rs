@@ -27,7 +27,7 @@ use partita_checker::findings::Findings;
 use partita_checker::{Analysis, Engine, Finding, FindingKind, Verdict, Witness};
 use partita_stored_run::evidence::Extent;
 use partita_stored_run::node_record::NodeRecord;
-use partita_stored_run::{CheckKind, CheckResults};
+use partita_stored_run::{CheckKind, Standing};
 
 use crate::judge::checker_budget::CheckerBudget;
 use crate::judge::history::{self, Allowances, Checkers};
@@ -195,15 +195,10 @@ fn check_history(file: &Path, input: &Interpretation, checkers: &Checkers<'_>) -
     (results.findings, results.witnesses) = (explained.findings, explained.witnesses);
     if let Some(evidence) = evidence {
         if let Some(conditions) = evidence.liveness.clone().filter(|_| file.is_dir()) {
-            let mut of_liveness = CheckResults::default();
             let checks = Liveness::measure(conditions, history, &NodeRecord::read(run)?).checks();
-            checks
-                .into_iter()
-                .for_each(|(kind, it)| of_liveness.add(kind, it));
-            let is_decided = |it: &Analysis| it.verdict != Verdict::NotExercised;
-            results
-                .checks
-                .extend(of_liveness.checks.into_iter().filter(is_decided));
+            let promises = checks.into_iter().flat_map(|(kind, it)| it.promises(kind));
+            let decided = promises.filter(|it| it.standing != Standing::NotTested);
+            results.checks.extend(decided.filter_map(|it| it.result()));
         }
         results.checks = judge::in_doubt(results.checks, &evidence.doubts);
         (results.checks).extend(
@@ -250,11 +245,12 @@ pub(crate) fn compare_traces(
 pub(crate) fn check_trace<'a>(file: &'a Path, trace: &trace_file::Trace) -> Result<CheckedFile<'a>, Failure> {
     let (outcome, broken) =
         cluster::consensus::check(&Default::default(), &Default::default(), Some(trace), &[]);
-    let mut results = CheckResults::default();
-    outcome
-        .into_iter()
-        .for_each(|it| results.add(CheckKind::Consensus, it));
-    let analysis = results.checks.pop().unwrap_or_default();
+    let promises = Vec::from_iter(
+        outcome
+            .into_iter()
+            .flat_map(|it| it.promises(CheckKind::Consensus)),
+    );
+    let analysis = promises.iter().find_map(|it| it.result()).unwrap_or_default();
     if trace.report.malformed.is_some() && analysis.verdict != Verdict::Invalid {
         return Err(Failure::Usage(anyhow::Error::msg(analysis.reason)));
     }
@@ -270,10 +266,8 @@ pub(crate) fn check_trace<'a>(file: &'a Path, trace: &trace_file::Trace) -> Resu
         analysis,
         lints: Vec::new(),
         findings: Vec::new(),
-        notes: results
-            .gaps
-            .iter()
-            .map(|it| format!("not checked: {}", it.what))
+        notes: (promises.iter().filter(|it| it.standing == Standing::NotPromised))
+            .map(|it| format!("not checked: {}", it.reason))
             .collect(),
         not_read: Vec::new(),
         weaknesses: Vec::new(),

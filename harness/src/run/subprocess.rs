@@ -74,7 +74,7 @@ impl FinishedRun {
     }
 
     /// What keeps it from passing although its violations are suppressed, with the verdict that follows from that.
-    pub(crate) fn left_open(&self) -> Option<(Verdict, &str)> {
+    pub(crate) fn left_open(&self) -> Option<(Verdict, String)> {
         // A violation that ends a run, or a node, leaves much untested. What a run left undone is counted over many runs.
         let is_cut_short = self.end_reason() != EndReason::TimeLimit
             || self
@@ -93,7 +93,8 @@ impl FinishedRun {
         let reason = open
             .iter()
             .min_by_key(|it| it.standing != Standing::InDoubt)?
-            .reason;
+            .reason
+            .to_string();
         Some((verdict_of(open), reason))
     }
 

@@ -315,7 +315,7 @@ fn blocks(run: &Report<'_>, remarks: &[(&str, &String)], width: usize) -> Vec<Bl
 fn gaps(run: &Report<'_>, width: usize) -> Option<Block> {
     let told = |it: Promise<'_>| match it.reason.len() > 4 * width {
         true => format!("a part of `{}`, which -v names", it.check),
-        false => it.reason.to_owned(),
+        false => it.reason.into_owned(),
     };
     let mut gaps = Vec::from_iter(run.summary.promises_with(Standing::NotPromised).map(told));
     gaps.sort_by_key(String::len);

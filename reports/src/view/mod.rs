@@ -162,7 +162,7 @@ pub(crate) fn contents<'a>(run: &'a Report<'_>) -> Contents<'a> {
         gaps: (summary
             .promises_with(partita_stored_run::Standing::NotPromised)
             .filter(|_| run.verdict() == Verdict::Valid))
-        .map(|it| run.sentence(it.reason))
+        .map(|it| run.sentence(&it.reason))
         .chain(coverage::untried_faults(run))
         .collect(),
         cause_confidence: cause_confidence(run),

@@ -30,7 +30,7 @@ use partita_history::{History, clock, printable};
 use partita_stored_run::evidence::{Doubt, Evidence, Extent, Settling};
 use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::{
-    CheckKind, CheckOutcome, CheckResults, EndReason, Facts, NOT_CONVERGED, NOT_SETTLED, RunFile, Summary,
+    CheckKind, CheckOutcome, EndReason, Facts, NOT_CONVERGED, NOT_SETTLED, Promise, RunFile, Summary,
     resources,
 };
 use partita_target::Remark;
@@ -197,52 +197,52 @@ impl Measured {
     }
 }
 
-/// Joins the results of all checks to the verdict. Also returns the doubts that it allows for.
-pub(super) fn decide(run: &Case<'_>) -> (Summary, Vec<Doubt>) {
-    let Evidence { load, expected, .. } = run.evidence;
-    let asked = load.lowered_rate.unwrap_or(expected.rate);
-    let mut results = CheckResults {
-        checks: Vec::from_iter(
-            (run.of_history.iter().cloned()).map(|it| recovery::unless_data_is_gone(run.evidence, it)),
-        ),
-        ended: run.evidence.ended(),
-        rate: verdict::rate(asked, load.invoked, load.ok, load.seconds),
-        ..CheckResults::default()
-    };
-    if load.sets_own_rate {
-        results.rate.asked = results.rate.invoked;
-    }
+/// What the checks beside those of the history return.
+fn promises(run: &Case<'_>) -> Vec<Promise<'static>> {
     let (checks, is_partial) = match run.evidence.extent {
         Extent::Whole => (CHECKS, false),
         Extent::CrashAtStart => (AT_START, false),
         Extent::Unfinished => (UNFINISHED, true),
         Extent::Results => (&[][..], true),
     };
-    for (kind, check) in checks {
-        check(run).into_iter().for_each(|it| results.add(*kind, it));
-    }
-    for (kind, outcome) in run.measured.cluster.further.clone() {
-        results.add(kind, outcome);
-    }
-    if run.evidence.extent == Extent::Whole {
-        promised::add_untested(run, &mut results);
-    }
-    for (kind, check) in CHECKS
+    let of_records = CHECKS
         .iter()
-        .filter(|it| is_partial && OF_RECORDS.contains(&it.0))
-    {
-        check(run)
-            .into_iter()
-            .for_each(|it| results.add(*kind, unfinished::or_gap(it)));
+        .filter(|it| is_partial && OF_RECORDS.contains(&it.0));
+    let undone = CheckOutcome::Missing(run.evidence.results.not_exercised.clone());
+    (checks
+        .iter()
+        .filter_map(|(kind, check)| Some((*kind, check(run)?))))
+    .chain(run.measured.cluster.further.clone())
+    .chain(of_records.filter_map(|(kind, check)| Some((*kind, unfinished::or_gap(check(run)?)))))
+    .chain([(CheckKind::Exercised, undone)])
+    .flat_map(|(kind, outcome)| outcome.promises(kind))
+    .collect()
+}
+
+/// Joins the promises of all checks to the verdict. Also returns the doubts that it allows for.
+pub(super) fn decide(run: &Case<'_>) -> (Summary, Vec<Doubt>) {
+    let Evidence { load, expected, .. } = run.evidence;
+    let of_history = run.of_history.iter().cloned();
+    let of_history = Vec::from_iter(of_history.map(|it| recovery::unless_data_is_gone(run.evidence, it)));
+    let mut all = Vec::from_iter(of_history.iter().map(Promise::of));
+    all.extend(promises(run));
+    if run.evidence.extent == Extent::Whole {
+        promised::add_untested(run, &mut all);
+    }
+    let asked = load.lowered_rate.unwrap_or(expected.rate);
+    let mut rate = verdict::rate(asked, load.invoked, load.ok, load.seconds);
+    if load.sets_own_rate {
+        rate.asked = rate.invoked;
     }
     let stored = &run.evidence.results;
-    results.not_exercised.extend_from_slice(&stored.not_exercised);
     let summary = Summary {
+        ended: run.evidence.ended().name().to_owned(),
+        rate,
         snapshots_installed: run.evidence.nodes.snapshots_installed,
         ..run.evidence.run.clone().into()
     };
     let doubts = doubts::all(run);
-    let summary = verdict::weigh(verdict::decide(summary, run.history, results), &doubts);
+    let summary = verdict::weigh(verdict::decide(summary, run.history, &all), &doubts);
     let mut summary = verdict::weigh(stored_results::added(summary, &stored.checks), &[]);
     if let Some(tested) = summary.tested.as_mut().filter(|_| !stored.weaknesses.is_empty()) {
         (tested.weakly, tested.why) = (true, stored.weaknesses.clone());

@@ -1,6 +1,6 @@
 //! What the target and the plan of a run promise. A pass is earned: a promise whose check has no result is not tested.
 
-use partita_stored_run::{CheckKind, CheckOutcome, CheckResults};
+use partita_stored_run::{CheckKind, CheckOutcome, Promise, Standing};
 
 use super::Case;
 
@@ -40,15 +40,14 @@ fn promised(run: &Case<'_>) -> impl Iterator<Item = CheckKind> {
 }
 
 /// Gives each promise that lacks a result one, with the gap that its check has named as the reason.
-pub(super) fn add_untested(run: &Case<'_>, results: &mut CheckResults) {
+pub(super) fn add_untested(run: &Case<'_>, promises: &mut Vec<Promise<'_>>) {
     for kind in promised(run) {
-        if !results.checks.iter().any(|it| CheckKind::of(it) == kind) {
-            let gaps = results.gaps.extract_if(.., |it| it.kind == kind);
-            let why = String::from_iter(gaps.map(|it| format!(": {}", it.what)));
-            results.add(
-                kind,
-                CheckOutcome::Undecided(format!("the promise `{}` was not tested{why}", kind.name())),
-            );
+        let has_result = |it: &Promise<'_>| it.kind() == kind && it.standing != Standing::NotPromised;
+        if !promises.iter().any(has_result) {
+            let gaps = promises.extract_if(.., |it| it.kind() == kind);
+            let why = String::from_iter(gaps.map(|it| format!(": {}", it.reason)));
+            let untested = format!("the promise `{}` was not tested{why}", kind.name());
+            promises.extend(CheckOutcome::Undecided(untested).promises(kind));
         }
     }
 }

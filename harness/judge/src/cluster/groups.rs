@@ -113,9 +113,9 @@ pub(super) fn joined(mut all: Vec<(String, Found)>) -> Found {
 
 #[cfg(test)]
 mod tests {
+    use partita_stored_run::CheckKind;
     use partita_stored_run::ReachedGroups;
     use partita_stored_run::node_record::{Event, NodeRecord, Sample};
-    use partita_stored_run::{CheckKind, CheckResults};
 
     use super::*;
 
@@ -157,14 +157,13 @@ mod tests {
             ("b".into(), held()),
             ("c".into(), held()),
         ]);
-        let mut results = CheckResults::default();
-        results.add(CheckKind::Replicas, outcome.unwrap());
+        let promises = outcome.unwrap().promises(CheckKind::Replicas);
         assert_eq!(
-            results.checks[0].reason,
+            promises[0].reason,
             "in group b, all agree, in 3 lists. The check passed in 2 groups"
         );
         assert_eq!(
-            results.gaps[0].what,
+            promises[1].reason,
             "group a; in group a, nothing shows that all agree: there was no list"
         );
     }

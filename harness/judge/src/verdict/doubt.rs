@@ -102,7 +102,7 @@ pub(super) fn applied(doubt: &Doubt, mut summary: Summary) -> Summary {
 mod tests {
     use std::time::Duration;
 
-    use partita_stored_run::{CheckOutcome, CheckResults};
+    use partita_stored_run::CheckOutcome;
 
     use super::*;
     use crate::verdict::{decide, weigh};
@@ -133,9 +133,12 @@ mod tests {
             ),
         ] {
             let verdicts = [Linearizability, Processes, Recovery].map(|kind| {
-                let mut results = CheckResults::default();
-                results.add(kind, CheckOutcome::Invalid("wrong".into()));
-                let summary = decide(Summary::default(), &partita_history::History::default(), results);
+                let promises = CheckOutcome::Invalid("wrong".into()).promises(kind);
+                let summary = decide(
+                    Summary::default(),
+                    &partita_history::History::default(),
+                    &promises,
+                );
                 weigh(summary, std::slice::from_ref(&doubt)).verdict
             });
             assert_eq!(verdicts, expected, "{doubt:?}");

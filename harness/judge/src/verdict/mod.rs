@@ -10,16 +10,12 @@ use partita_checker::{Analysis, Model, ObjectLevel, Verdict};
 use partita_history::{History, Outcome, counted};
 use partita_stored_run::evidence::Doubt;
 use partita_stored_run::measures::count_faults;
-use partita_stored_run::{CheckKind, CheckResults, EndReason, Outcomes, Rate, Summary, Tested, verdict_of};
+use partita_stored_run::{CheckKind, EndReason, Outcomes, Promise, Rate, Summary, Tested, verdict_of};
 
-/// Fills in the verdict, which follows from its promises, its reason, and the counts.
-pub(crate) fn decide(mut summary: Summary, history: &History, checked: CheckResults) -> Summary {
-    summary.ended = checked.ended.name().to_owned();
-    summary.rate = checked.rate;
-    summary.checks = checked.checks;
-    summary.not_exercised = checked.not_exercised;
-    for gap in checked.gaps {
-        summary.add_gap(gap.kind.name(), &gap.what);
+/// Fills in the promises, the verdict that follows from them, its reason, and the counts.
+pub(crate) fn decide(mut summary: Summary, history: &History, promises: &[Promise<'_>]) -> Summary {
+    for promise in promises {
+        summary.keep(promise);
     }
     let mut summary = with_counts(summary, history);
     summary.tested = summary
@@ -184,16 +180,10 @@ mod tests {
         let lines = "{\"time\":0,\"process\":1,\"type\":\"invoke\",\"f\":\"write\",\"value\":1}\n\
                      {\"time\":7000000,\"process\":1,\"type\":\"ok\",\"f\":\"write\",\"value\":1}\n";
         let concluded = |results: &[(CheckKind, CheckOutcome)]| {
-            let mut checked = CheckResults {
-                ended: EndReason::Completed,
-                ..CheckResults::default()
-            };
-            for (kind, result) in results {
-                checked.add(*kind, result.clone());
-            }
+            let promises = Vec::from_iter(results.iter().flat_map(|(kind, it)| it.clone().promises(*kind)));
             let history = jsonl::read(lines.as_bytes(), false).unwrap();
-            let summary = decide(Summary::default(), &history, checked);
-            assert_eq!((summary.ended.as_str(), summary.duration_ms), ("all was done", 7));
+            let summary = decide(Summary::default(), &history, &promises);
+            assert_eq!(summary.duration_ms, 7);
             (summary.exit_code, summary.checks.len(), summary.reason)
         };
         let results = [
