@@ -146,15 +146,15 @@ fn run(arguments: &Arguments) -> Result<Verdict, Failure> {
 
 /// Writes the pages of a matrix run that can't go on, but no `result.json`, since it can be resumed. A violation outranks the failure.
 fn write_broken(dir: &MatrixDir, failure: &Failure) -> MatrixSummary {
-    let (mut summary, why) = (MatrixSummary::of(dir), failure.message());
-    match summary.verdict {
-        Verdict::Invalid => summary.reason += &format!("; and then the matrix run broke: {why}"),
-        _ => (summary.verdict, summary.reason) = (Verdict::HarnessFailure, why),
+    let (mut matrix, why) = (MatrixSummary::of(dir), failure.message());
+    match matrix.verdict {
+        Verdict::Invalid => matrix.reason += &format!("; and then the matrix run broke: {why}"),
+        _ => (matrix.verdict, matrix.reason) = (Verdict::HarnessFailure, why),
     }
-    if let Err(error) = summary.overview(dir).write() {
+    if let Err(error) = matrix.overview(dir).write() {
         say(&format!("warning: {error:#}"));
     }
-    summary
+    matrix
 }
 
 /// What the remaining runs of a matrix run ask for. A run whose words are wrong says so itself, and fails only its own test.

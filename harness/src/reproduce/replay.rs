@@ -112,11 +112,7 @@ pub(crate) fn replay(
         });
         let outcome = outcome.unwrap_or_else(|error| FinishedRun {
             run_dir: PathBuf::new(),
-            summary: Summary {
-                verdict: Verdict::HarnessFailure,
-                reason: format!("{error:#}"),
-                ..Summary::default()
-            },
+            summary: crate::verdict::fail(Summary::default(), &error),
         });
         let is_trial = outcome.verdict != Verdict::HarnessFailure;
         counts.trials += u64::from(is_trial);

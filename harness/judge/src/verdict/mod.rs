@@ -1,6 +1,6 @@
 //! From a history and the results of its checks to the verdict.
 //!
-//! Real and simulated runs both end here, so nothing in this module needs a cluster, a plan or Linux.
+//! Only this crate can decide a verdict. Others can only order verdicts, and replace one by a [failure of the harness](fail).
 
 mod doubt;
 

@@ -36,6 +36,65 @@ fn only_the_judge_makes_the_verdict_of_a_run() {
     assert_eq!(harness_files_with(judges), ["check/of_run", "run/finish/judging"]);
 }
 
+/// Whether this code assigns the verdict or the exit code of a summary, or builds a summary with one.
+fn sets_verdict(text: &str) -> bool {
+    let tokens = imports::tokens(text);
+    (0..tokens.len()).any(|at| match tokens[at..] {
+        ["summary", ".", "verdict" | "exit_code", ref rest @ ..] => match *rest {
+            ["=", next, ..] => next != "=" && next != ">",
+            [",", ..] | [")", ..] => {
+                let mut rest = rest.iter().skip_while(|it| **it != ")").skip(1);
+                rest.next() == Some(&"=") && !matches!(rest.next(), Some(&"=" | &">"))
+            }
+            _ => false,
+        },
+        ["Summary", "{", ref rest @ ..] => builds_with_verdict(rest),
+        _ => false,
+    })
+}
+
+/// The tokens follow `Summary {`. A pattern ends in `..`, and only reads.
+fn builds_with_verdict(tokens: &[&str]) -> bool {
+    let (mut depth, mut has_verdict) = (0, false);
+    for (at, token) in tokens.iter().enumerate() {
+        match *token {
+            "{" | "(" | "[" => depth += 1,
+            "}" if depth == 0 => return has_verdict && tokens[at - 1] != ".",
+            "}" | ")" | "]" => depth -= 1,
+            "verdict" | "exit_code" if depth == 0 && (at == 0 || tokens[at - 1] == ",") => {
+                has_verdict |= tokens[at + 1] != "::";
+            }
+            _ => {}
+        }
+    }
+    false
+}
+
+#[test]
+fn nothing_above_the_judge_sets_the_verdict_of_a_run() {
+    for (code, sets) in [
+        ("run.summary.verdict = Verdict::Valid;", true),
+        ("(summary.exit_code, summary.reason) = (0, why);", true),
+        ("Summary { seed: f(1), verdict, ..old }", true),
+        (
+            "if summary.verdict == Verdict::Valid { f(summary.verdict) }",
+            false,
+        ),
+        ("let Summary { verdict, .. } = old;", false),
+        ("fn f() -> Summary { verdict::fail(old) }", false),
+    ] {
+        assert_eq!(sets_verdict(code), sets, "{code}");
+    }
+    assert_eq!(Vec::from_iter(files_with(JUDGE, sets_verdict)), ["verdict/mod"]);
+    for folder in ["harness/src", "reports/src"] {
+        assert_eq!(
+            files_with(folder, sets_verdict),
+            BTreeSet::new(),
+            "store it as evidence"
+        );
+    }
+}
+
 #[test]
 fn only_one_function_writes_a_verdict() {
     for folder in ["harness/src", JUDGE, "reports/src", "stored-run/src"] {
