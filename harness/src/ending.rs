@@ -16,6 +16,7 @@ use crate::check::judge_as_it_was;
 use crate::verdict;
 
 /// How far a run has come when it is ended. Its directory has all its evidence.
+#[expect(clippy::large_enum_variant, reason = "a run has one, and moves it once")]
 pub(crate) enum Stage {
     /// The judge has not read it yet.
     Recorded(History),

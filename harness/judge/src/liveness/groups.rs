@@ -101,7 +101,7 @@ mod tests {
         let (mut record, mut events) = (NodeRecord::default(), Vec::new());
         record.header.nodes = nodes.to_vec();
         for (number, now) in (0..100).map(|it| (it, it * TICK)) {
-            for node in usize::from(down.contains(&now))..3 {
+            for (node, name) in nodes.iter().enumerate().skip(usize::from(down.contains(&now))) {
                 let status = |group| {
                     let role = if leader(group, now) == Some(node) {
                         "leader"
@@ -120,7 +120,7 @@ mod tests {
                     .entries
                     .extend(all.into_iter().chain([own]).map(|event| Entry {
                         time: now,
-                        node: nodes[node].clone(),
+                        node: name.clone(),
                         event,
                     }));
             }

@@ -284,7 +284,7 @@ impl StatusPoller {
             Ok(statuses) => statuses,
             Err(error) => {
                 return vec![Event::Silent {
-                    error: format!("{:.ERROR_MAX$}", partita_secrets::hide(&error)),
+                    error: format!("{:.ERROR_MAX$}", partita_secrets::hide(error)),
                 }];
             }
         };

@@ -38,7 +38,7 @@ pub(crate) fn of_exit(exit: &UnexpectedExit, trace: Option<&Trace>) -> Crash {
     // What follows a stack trace is often the same for every error.
     let last = trace.map(|it| &*it.gist).or(exit.last_words.lines().next_back());
     let last_words = last.map_or_else(|| exit.exit.to_string(), |it| hide(it).into_owned());
-    let (message, functions) = trace.and_then(|it| signed(it)).unwrap_or_else(|| {
+    let (message, functions) = trace.and_then(signed).unwrap_or_else(|| {
         let said = Some(&*last_words).filter(|_| !is_sudden(exit));
         let message = said.and_then(error_template);
         (
@@ -53,7 +53,7 @@ pub(crate) fn of_exit(exit: &UnexpectedExit, trace: Option<&Trace>) -> Crash {
         message,
         functions,
         former_message: former.map(|it| it.message).unwrap_or_default(),
-        stack: trace.map(|it| stack(it)).unwrap_or_default(),
+        stack: trace.map(stack).unwrap_or_default(),
         ..Crash::default()
     }
 }

@@ -148,7 +148,7 @@ impl Totals {
         for record in judged.run.faults.iter().filter(|it| it.phase == Phase::Injected) {
             *self.faults.entry(record.fault.name()).or_default() += 1;
         }
-        self.reached.add(&judged);
+        self.reached.add(judged);
         self.checked.extend(&judged.checked);
         self.unchecked.extend(&judged.unchecked);
         let told = |why: &str| format!("seed {}: {}", report.seed, printable(why));
