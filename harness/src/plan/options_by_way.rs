@@ -25,8 +25,8 @@ fn options() -> Vec<Setting> {
         [Obeyed, Obeyed, Refused]: model nemesis nemesis_flip_flop nemesis_interval_ms schedule schedule_file binary binary_b;
         [Obeyed, Elsewhere, Elsewhere]: agent_image context network tcp;
         [Elsewhere, Obeyed, Elsewhere]: virtual_time;
-        [Obeyed, Obeyed, Untested]: min_ok availability max_msgs_per_op max_median_latency_ms max_stable_latency_ms;
-        [Obeyed, Obeyed, Elsewhere]: node_names node_args latency_ms latency_dist workload txn_length read_percent key_skew key_count
+        [Obeyed, Obeyed, Elsewhere]: min_ok availability max_msgs_per_op max_median_latency_ms max_stable_latency_ms
+            node_names node_args latency_ms latency_dist workload txn_length read_percent key_skew key_count
             max_writes_per_key cold_keys value_size forms topology reads isolation time_limit_ms concurrency rate operation_timeout_ms
             defect snapshot_entries lease_reads invariants checker_time_ms checker_memory_bytes requests steps forms_text sql_test_case
             known without_calls drawn_by_test_cases failed_test_case crash_points spread_keys despite left_out faults;

@@ -23,7 +23,8 @@ pub struct HostScenario {
     /// Whether a write is slow only under a fault. Otherwise one in a hundred outlasts an election.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub steady_disks: bool,
-    /// Whether a paused node loses its ticks, and a node that exits may lose its pending writes, as in version 1.
+    /// Whether the rules of version 1 hold: a paused node loses its ticks, a node that exits may lose its pending writes, and the final
+    /// read does not wait.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub lossy: bool,
+    pub first_rules: bool,
 }

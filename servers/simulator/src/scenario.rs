@@ -83,7 +83,7 @@ impl Scenario {
                 other => other,
             };
         }
-        self.host.iter_mut().for_each(|it| it.lossy = true);
+        self.host.iter_mut().for_each(|it| it.first_rules = true);
         Scenario {
             format: FORMAT,
             ..self

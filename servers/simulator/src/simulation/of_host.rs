@@ -79,7 +79,7 @@ pub fn simulate_host(
     });
     let (scenario, election) = (settings.scenario, stress.election());
     let conditions = Conditions {
-        makes_up_pauses: !scenario.lossy,
+        makes_up_pauses: !scenario.first_rules,
         has_steady_disks: scenario.steady_disks,
         ..Conditions::for_host(stress, options.clients)
     };
@@ -109,12 +109,14 @@ pub fn simulate_host(
         max_outage.map(|it| it * MILLISECOND),
     ));
     let promises = Promises::new(settings.without_faults, settings.least_voters);
-    simulation.cluster.may_kill = scenario.lossy || !promises.always_rule_out(&Fault::Kill(Vec::new()));
+    simulation.cluster.may_kill = scenario.first_rules || !promises.always_rule_out(&Fault::Kill(Vec::new()));
     simulation.cuts_power =
         stream(seed, 12).random_bool(WITH_POWER_CUTS) && !promises.always_rule_out(&Fault::Crash(Vec::new()));
     simulation.promises = promises;
-    if scenario.lossy {
+    if scenario.first_rules {
         simulation.cluster.at_exit = Unsynced::MayBeLost;
+    } else if let Some(recovery) = &mut simulation.recovery {
+        recovery.settling = election;
     }
     simulation.cluster.moments.watch(election);
     if draws_faults {

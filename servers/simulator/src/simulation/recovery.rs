@@ -13,6 +13,8 @@ use crate::run_result::Violation;
 const SUCCESSES: u64 = 2;
 /// A leader that no node has tried to replace in this time, or at any other, is taken to be fixed.
 const FAILOVER_LIMIT: Time = 5_000 * MILLISECOND;
+/// A bare majority is waited for so many times the promised outage. One write may divide that time.
+const PROMISES_WAITED: Time = 3;
 /// Clients that are not served wait for this part of the time that they have tried, so that a stuck cluster costs few steps.
 const BACKOFF_ONE_IN: Time = 16;
 /// A stage has a flood once it has taken more steps than these, at first and for each of its milliseconds. Heartbeats and catching up take
@@ -61,6 +63,9 @@ pub(super) struct Recovery {
     pub(super) sole_leader: Option<NodeId>,
     /// The longest outage that the nodes have promised. A longer one of the bare majority breaks that promise, which the caller judges.
     max_outage: Option<Time>,
+    /// How long the final read waits after the last rest. Acknowledgements are still under way then, and a read that only lags must not
+    /// be taken for a loss.
+    pub(super) settling: Time,
     stage: Stage,
     since: Time,
     /// The steps of all nodes before the stage.
@@ -79,6 +84,7 @@ impl Recovery {
             returned_at: None,
             sole_leader: None,
             max_outage,
+            settling: 0,
             stage: Stage::Faults,
             since: 0,
             earlier_steps: 0,
@@ -166,7 +172,10 @@ impl Recovery {
                 );
                 return Err(Violation::new(Violation::LONE_APPEND, Some(node), what));
             }
-            Stage::LastRest if self.has_rested(cluster)? => Stage::FinalRead,
+            Stage::LastRest if self.has_rested(cluster)? => {
+                self.next_request = self.next_request.max(cluster.now + self.settling);
+                Stage::FinalRead
+            }
             Stage::FinalRead if cluster.read_at >= self.since => return Ok(Next::End),
             Stage::FinalRead if cluster.now - self.since >= self.limit => {
                 return Err(self.unserved("no final read", cluster));
@@ -191,8 +200,7 @@ impl Recovery {
             return false;
         }
         if let Some(promised) = self.max_outage.filter(|_| cluster.changed_members.is_empty()) {
-            // One write may have divided that time.
-            return waited >= 3 * promised;
+            return waited >= PROMISES_WAITED * promised;
         }
         let sole = cluster
             .contenders
@@ -219,7 +227,7 @@ impl Recovery {
     fn has_served<H: Host>(&self, cluster: &Cluster<H>) -> Result<bool, Violation> {
         let (writes, reads) = (cluster.counts.calm_writes, cluster.counts.calm_reads);
         let has_served = writes.min(reads) >= SUCCESSES;
-        if has_served || cluster.now - self.since < self.limit {
+        if has_served || cluster.now - self.since < self.stage_limit() {
             return Ok(has_served);
         }
         let lacking = match (writes.min(SUCCESSES), reads.min(SUCCESSES)) {
@@ -283,8 +291,14 @@ impl Recovery {
         Ok(last >= leaders || waited >= self.limit)
     }
 
+    /// A bare majority that keeps its promise on outages has not failed to recover.
+    fn stage_limit(&self) -> Time {
+        let promised = self.max_outage.filter(|_| self.stage == Stage::BareMajority);
+        self.limit.max(PROMISES_WAITED * promised.unwrap_or(0))
+    }
+
     fn limit_in_words(&self) -> String {
-        format!("{} s", (self.limit / MILLISECOND) as f64 / 1e3)
+        format!("{} s", (self.stage_limit() / MILLISECOND) as f64 / 1e3)
     }
 }
 
