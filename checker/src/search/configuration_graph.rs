@@ -25,7 +25,7 @@
 
 use super::bitset::Mask;
 use super::configuration::Configuration;
-use super::counter::Rising;
+use super::counter_pruning::Rising;
 use super::crashed_operations_used::Usages;
 use super::history_layout::Layout;
 use super::register_pruning::Lookahead;

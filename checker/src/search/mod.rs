@@ -20,7 +20,7 @@
 //! A configuration is left at the end, so the history is linearizable, in the order B, A, C. If none gets past a level, it is not.
 //!
 //! - [`history_layout`] works out the levels, and [`configuration_graph`] the choices at each.
-//! - [`depth_first`] and [`breadth_first`] walk that graph. [`register_pruning`] spares the first some dead ends.
+//! - [`depth_first`] and [`breadth_first`] walk that graph. [`register_pruning`] and [`counter_pruning`] spare the first some dead ends.
 //! - [`counter`], [`fifo_queue`], [`kv`], [`register_sources`] and [`set`] are faster searches for single models.
 //! - The other modules are compact tables for states, slots and counts.
 
@@ -29,6 +29,7 @@ mod breadth_first;
 mod configuration;
 mod configuration_graph;
 pub(crate) mod counter;
+mod counter_pruning;
 mod crashed_operations_used;
 mod depth_first;
 pub(crate) mod fifo_queue;

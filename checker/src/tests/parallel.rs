@@ -143,8 +143,9 @@ fn what_is_too_large_for_its_part_of_the_memory_is_judged_again_alone() {
 
 #[test]
 fn a_hard_key_gets_little_once_another_is_violated() {
-    // No subset of the amounts is 1, which the search knows only when it has tried them all.
-    let adds = (0..40).map(|client| Call::new(client, 0..10, "add", 2 * client as i64 + 3));
+    // No subset of the amounts is 1. As the count may fall, the search knows that only when it has tried them all.
+    let amount = |client| if client == 7 { -10_000 } else { 2 * client + 3 };
+    let adds = (0..40).map(|client| Call::new(client, 0..10, "add", amount(client as i64)));
     let hard = adds.chain([Call::new(40, 1..2, "read", ()).returned(1)]);
     let wrong = Call::new(41, 0..1, "read", ()).returned(1).on("wrong");
     let history = History::from_calls(hard.map(|call| call.on("hard")).chain([wrong])).unwrap();

@@ -349,7 +349,14 @@ fn timed_out_writes_that_nobody_saw_are_left_out() {
 
 /// What no order gives, in a way that only a search through all of them can tell.
 fn hard(key: i64) -> Vec<Event> {
-    let amount = |client: u64| Value::Int(2 * client as i64 + 1);
+    // One amount is negative, since a count that only rises is pruned.
+    let amount = |client: u64| {
+        Value::Int(if client == 7 {
+            -10_000
+        } else {
+            2 * client as i64 + 1
+        })
+    };
     let mut events = concurrent(40, "add", amount, &[("read", Value::Null, 4.into())]);
     // The read ends while all additions are open.
     events[40..].rotate_right(2);
