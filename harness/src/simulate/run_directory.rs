@@ -1,4 +1,4 @@
-//! Writes what a simulated run has recorded into a directory, and hands it to the [ending](crate::ending), like a real run.
+//! Writes what a simulated run has recorded into a directory, and hands it to the [ending], like a real run.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

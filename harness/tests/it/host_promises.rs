@@ -71,6 +71,13 @@ fn a_leader_that_is_never_replaced_must_be_declared() {
 }
 
 #[test]
+fn what_a_lone_server_answers_while_it_is_cut_off_is_no_service_of_the_majority() {
+    let Some(sample) = Sample::new() else { return };
+    sample.edit("toy.toml", "fixed_leader = true", "");
+    sample.exits(3, "simulate toy/toy.toml --seeds 8");
+}
+
+#[test]
 fn a_correct_raft_keeps_its_promise_on_outages_but_has_no_stable_leader() {
     let Some(sample) = Sample::raft() else { return };
     sample.promise("run.max_outage = '1s'\nstatus.monotonic = true\nstatus.durable_term = true");

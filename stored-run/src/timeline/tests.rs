@@ -25,8 +25,8 @@ fn changes(lines: &[&str]) -> Vec<String> {
 #[test]
 fn roles_are_read_from_the_logs_of_our_servers_and_of_etcd() {
     for leads in [
-        r#"02.5Z  INFO driver: now {"last_index":1,"leader":"n4","role":"leader","term":2}"#,
-        r#"02.5Z  INFO driver: now role="leader" term=2 leader=n4 last_index=1"#,
+        r#"02.5Z  INFO driver: now {"last_index":1,"leader":"n1","role":"leader","term":2}"#,
+        r#"02.5Z  INFO driver: now role="leader" term=2 leader=n1 last_index=1"#,
         "02.5Z 8e9e became leader at term 2",
     ] {
         assert_eq!(changes(&[leads]), ["1500 leader 2"]);

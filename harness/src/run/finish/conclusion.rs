@@ -1,4 +1,4 @@
-//! Tells the verdict of a real run, makes the repeats that it needs, and hands the run to the [ending](crate::ending).
+//! Tells the verdict of a real run, makes the repeats that it needs, and hands the run to the [ending].
 //!
 //! The verdict is stored and told first. It then stands whatever happens, so later errors are only warnings.
 

@@ -47,6 +47,8 @@ pub(crate) struct Cluster<H: Host> {
     pub(crate) moments: Moments,
     /// When all faults were healed.
     pub(crate) healed_at: Option<Time>,
+    /// The nodes that have kept their faults then. What they answer shows no recovery of the others.
+    pub(crate) away: Vec<NodeId>,
     /// The latest beginning of a read that a user's host has answered.
     pub(crate) read_at: Time,
     pub(crate) counts: Counts,
@@ -100,6 +102,7 @@ impl<H: Host> Cluster<H> {
             guided_faults: None,
             moments: Moments::default(),
             healed_at: None,
+            away: Vec::new(),
             read_at: 0,
             counts: Counts::default(),
             fingerprint: Fingerprint::default(),

@@ -474,7 +474,8 @@ impl Cluster<Piped<'_>> {
         let call = &mut self.host.calls[call];
         let (ended, outcome) = match answer {
             Answer::Ok(result) => {
-                let is_calm = u64::from(self.healed_at.is_some_and(|it| it <= call.began_us));
+                let is_healed = self.healed_at.is_some_and(|it| it <= call.began_us);
+                let is_calm = u64::from(is_healed && !self.away.contains(&call.node));
                 let list = if call.value.is_some() {
                     self.counts.calm_writes += is_calm;
                     self.moments.see_success(call.node);

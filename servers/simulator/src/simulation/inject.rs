@@ -239,7 +239,7 @@ impl<H: Host> Simulation<H> {
         self.cluster.network.heal();
         self.cluster.release_messages();
         (self.cluster.guided_faults, self.tactic, self.rests) = (None, None, 0);
-        self.cluster.healed_at = Some(self.cluster.now);
+        (self.cluster.healed_at, self.cluster.away) = (Some(self.cluster.now), away.to_vec());
         (self.cluster.counts.calm_writes, self.cluster.counts.calm_reads) = (0, 0);
         self.cluster.resume_clocks();
         for node in self.cluster.names() {
