@@ -130,7 +130,7 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
             "small": small.map(|(shrunk, file)| shrunk.json(&finding.plan, file)),
         })
     });
-    let members = json!({
+    let mut members = json!({
         "reason": summary.reason(),
         "directory": summary.directory,
         "command": summary.command(),
@@ -171,6 +171,9 @@ pub(super) fn json(summary: &HuntSummary<'_>) -> serde_json::Value {
         "found": found,
         "simulated": summary.session.simulated,
     });
+    if summary.plan.binary_b.is_some() {
+        members["mixed_runs"] = summary.session.mixed_runs.into();
+    }
     json_result(summary.verdict(), members)
 }
 

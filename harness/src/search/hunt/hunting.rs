@@ -281,6 +281,7 @@ impl Search for Hunting<'_> {
                 let (outcome, run, result) = finished;
                 self.hunt.session.load_ms += planned.plan.time_limit_ms;
                 self.hunt.session.reached.add(result.reached.clone());
+                self.hunt.session.mixed_runs += u64::from(result.is_mixed);
                 self.hunt.session.outages.add(&result.outages);
                 let dir = &mut self.hunt.dir;
                 dir.corpus.warnings.add(&result.warnings);

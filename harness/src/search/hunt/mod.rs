@@ -4,6 +4,7 @@
 //!   [`partita_generator::hunt`] draws each run from that. Those of [`sql`] hardly differ.
 //! - [`crash_point_coverage`]: which crash points the runs have visited. [`offered`]: which functions and values they have used.
 //!   [`capacity`]: how much load the system bears. [`spent`]: what a run has tried, and what it cost.
+//! - [`mixed_versions`]: runs in which nodes have different programs.
 //! - [`one_run`]: makes one. [`hunting`]: plans and records them.
 //! - [`budget`]: how long it all may take. [`room`]: how many runs are under way at a time.
 //! - [`reproduce`]: repeats and shrinks the violation that has ended a hunt. [`steering`]: gets past those that have not.
@@ -22,6 +23,7 @@ pub(crate) mod coverage;
 pub(crate) mod crash_point_coverage;
 pub(crate) mod directory;
 pub(crate) mod hunting;
+mod mixed_versions;
 pub(crate) mod offered;
 mod one_run;
 pub(crate) mod options;
@@ -44,6 +46,7 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::ensure;
 use partita_checker::Verdict;
+use partita_generator::hunt::mixed_versions::overlay;
 use partita_generator::hunt::random_schedule::EarlierRuns;
 use partita_generator::hunt::search_space::SearchSpace;
 use partita_generator::hunt::strategy_schedule::Charge;
@@ -130,6 +133,7 @@ pub(crate) struct Hunt {
     pub(crate) session: Session,
     /// How the system has refused padded values.
     refusal: Option<String>,
+    mixes_versions: bool,
 }
 
 /// What has happened since a hunt was started or resumed. Only that decides its verdict.
@@ -158,6 +162,8 @@ pub(crate) struct Session {
     /// Whether any drawn run has done enough, with a known violation or without.
     pub(crate) has_tested: bool,
     pub(crate) reached: reached::Reached,
+    /// The runs in which a fault struck while the versions were mixed.
+    pub(crate) mixed_runs: u64,
     pub(crate) control: Option<crate::run::control::Failed>,
     pub(crate) outages: warnings::WorstOutages,
     /// The most runs that have run at a time, and how many the machine has room for now.
@@ -295,6 +301,7 @@ impl Hunt {
                 obstacles: plan.obstacles(),
                 ..Session::default()
             },
+            mixes_versions: mixed_versions::are_possible(&plan),
             dir,
             plan,
             space,
@@ -366,27 +373,9 @@ impl Hunt {
         self.past_known(options)
     }
 
-    /// Changes a request so that no suppressed violation ends its run while something is left to judge.
-    fn past_known(&self, mut request: RunRequest) -> RunRequest {
-        if self.plan.is_sql() {
-            return request;
-        }
-        // A known race would otherwise end most runs before their faults, and before the check of their recovery.
-        let ends_runs = |it: &Suppression| it.excuses_answers() || it.check == CheckKind::Assertions.name();
+    fn past_known(&self, request: RunRequest) -> RunRequest {
         let has_test_cases = self.space.test_cases.is_some() && request.workload == self.space.test_cases;
-        if !has_test_cases && self.suppressions.iter().any(ends_runs) {
-            request.on_violation = OnViolation::Continue;
-        }
-        let of_trace = |it: &Suppression| it.is_of_trace() && self.plan.expects_trace();
-        let goes_on = request.on_violation == OnViolation::Continue;
-        let known = self
-            .suppressions
-            .iter()
-            .filter(|it| of_trace(it) || goes_on && it.excuses_answers());
-        request.known = known.cloned().collect();
-        // The check of our own servers would end at the same step.
-        request.invariants &= !request.known.iter().any(of_trace);
-        request
+        replays::past_known(request, &self.plan, &self.suppressions, has_test_cases)
     }
 
     /// The values that the user has left open, of the variables on which the first data of a test case can't depend.
@@ -422,13 +411,17 @@ impl Hunt {
             ..corpus.into()
         };
         let strategies = &mut self.dir.corpus.effort.strategies;
-        strategies::next(
+        let (mut schedule, charge) = strategies::next(
             strategies,
             &earlier,
             &self.space,
             (self.plan.seed, number),
             left_ms,
-        )
+        )?;
+        if self.mixes_versions {
+            overlay(&mut schedule, &self.space, (self.plan.seed, number));
+        }
+        Some((schedule, charge))
     }
 
     /// The strategies that it may draw, and that have had no run.

@@ -82,6 +82,17 @@ pub(super) fn run(
         crash_points: Some(corpus.crash_points),
         ..Job::default()
     };
+    run_job(plan, job, runs, is_cancelled)
+}
+
+/// Makes a run that needs no hunt around it.
+pub(super) fn run_job(
+    plan: &Plan,
+    job: Job,
+    runs: &Path,
+    is_cancelled: &dyn Fn() -> bool,
+) -> Result<Finished, Broken> {
+    let is_guided = job.is_guided;
     let outcome = subprocess::run(plan, runs, job, Duration::MAX, is_cancelled)?;
     if outcome.verdict == Verdict::HarnessFailure {
         return Err(Broken {
@@ -105,6 +116,7 @@ pub(super) fn run(
             details.traced.unwrap_or_default(),
             details.groups,
         ),
+        is_mixed: super::mixed_versions::met_a_fault(&run.history, plan.nodes.len()),
         warnings: Warnings::of(&run, &plan.variables),
         outages: WorstOutages::of(&details.outages.unwrap_or_default()),
         held_up: run

@@ -12,9 +12,10 @@ use super::Hunt;
 use super::saved_state::{RunResult, Schedule};
 use crate::judge::violations;
 use crate::os::files;
-use crate::plan::{Plan, RunRequest, variables};
+use crate::plan::{OnViolation, Plan, RunRequest, variables};
 use crate::run::subprocess::FinishedRun;
 use crate::triage::Case;
+use crate::triage::known::Suppression;
 use crate::triage::signature::Signature;
 use crate::triage::trigger::with_milder_faults;
 use crate::triage::words::PLANS;
@@ -149,6 +150,43 @@ pub(crate) fn of_today(case: &Case, today: &Plan) -> Option<RunRequest> {
     })
 }
 
+/// Changes a request so that no suppressed violation ends its run while something is left to judge.
+pub(crate) fn past_known(
+    mut request: RunRequest,
+    today: &Plan,
+    suppressions: &[Suppression],
+    has_test_cases: bool,
+) -> RunRequest {
+    if today.is_sql() {
+        return request;
+    }
+    // A known race would otherwise end most runs before their faults, and before the check of their recovery.
+    let ends_runs = |it: &Suppression| it.excuses_answers() || it.check == CheckKind::Assertions.name();
+    if !has_test_cases && suppressions.iter().any(ends_runs) {
+        request.on_violation = OnViolation::Continue;
+    }
+    let of_trace = |it: &Suppression| it.is_of_trace() && today.expects_trace();
+    let goes_on = request.on_violation == OnViolation::Continue;
+    let known = suppressions
+        .iter()
+        .filter(|it| of_trace(it) || goes_on && it.excuses_answers());
+    request.known = known.cloned().collect();
+    // The check of our own servers would end at the same step.
+    request.invariants &= !request.known.iter().any(of_trace);
+    request
+}
+
+/// The plan for the try with this number, from 1. In virtual time a seed repeats exactly, so only other seeds tell how rare a bug is.
+pub(super) fn for_try(plan: &Plan, number: u64) -> anyhow::Result<Plan> {
+    match plan.virtual_time {
+        true => Plan::of(RunRequest {
+            seed: Some(plan.seed ^ number),
+            ..plan.to_request()
+        }),
+        false => Ok(plan.clone()),
+    }
+}
+
 impl Replays {
     /// The next plan that `fits`, with the findings for which its run counts as a try. Each plan has its first run before any has a second.
     pub(super) fn next(
@@ -166,19 +204,12 @@ impl Replays {
         };
         let next = self.0.iter_mut().filter(is_due).min_by_key(|it| it.begun)?;
         next.begun += 1;
-        if !next.plan.virtual_time {
-            return Some((next.plan.clone(), next.cases.clone()));
+        if next.plan.virtual_time && next.begun == 1 {
+            return Some((next.plan.clone(), Vec::new()));
         }
-        // In virtual time a seed repeats exactly, so only other seeds tell how rare a bug is.
         let tries = cases[next.cases[0]].tries;
-        let other = RunRequest {
-            seed: Some(next.plan.seed ^ (tries.runs + tries.misses + next.begun)),
-            ..next.plan.to_request()
-        };
-        match next.begun {
-            1 => Some((next.plan.clone(), Vec::new())),
-            _ => Some((Plan::of(other).ok()?, next.cases.clone())),
-        }
+        let plan = for_try(&next.plan, tries.runs + tries.misses + next.begun);
+        Some((plan.ok()?, next.cases.clone()))
     }
 }
 

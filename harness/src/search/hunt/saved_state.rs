@@ -234,6 +234,8 @@ pub(crate) struct RunResult {
     pub(crate) capacity: Capacity,
     pub(crate) spent: Spent,
     pub(crate) reached: Reached,
+    /// Whether a fault struck while the versions were mixed.
+    pub(crate) is_mixed: bool,
     pub(crate) outages: WorstOutages,
     pub(crate) warnings: Warnings,
     /// The share of the load in which the machine held up the nodes or the clients.

@@ -7,6 +7,7 @@
 //! - `run_length`: how a short hunt gets short runs.
 //! - [`waste`]: what earlier runs have shown to be a waste of time.
 //! - [`random_schedule`]: overlapping random faults, at the times that `fault_timing` draws.
+//! - [`mixed_versions`]: an upgrade that lasts, beside the faults of any strategy.
 //! - The other modules have the schedules of the strategies.
 //!
 //! What a seed draws may change from one release to the next. A run is repeated from its plan, which lists its faults.
@@ -42,6 +43,7 @@ mod late_messages;
 mod lingering_leader;
 mod long_faults;
 mod minority_faults;
+pub mod mixed_versions;
 mod procedures;
 pub mod random_schedule;
 mod reactive;

@@ -105,7 +105,7 @@ fn brief(summary: &HuntSummary<'_>) -> String {
     if session.is_only_simulated {
         return text + &excused(summary) + &format!("  continue: {}\n", summary.resume());
     }
-    text += &session.reached.text(summary.plan);
+    text += &(session.reached.text(summary.plan) + &mixed_versions(summary));
     let mut untested = suppressions(summary, false) + &troubles(summary);
     // Next to a new violation, it matters little what else might have been found.
     if summary.verdict() != Verdict::Invalid {
@@ -128,6 +128,17 @@ fn brief(summary: &HuntSummary<'_>) -> String {
     text + &format!("  continue: {}\n", summary.resume())
 }
 
+fn mixed_versions(summary: &HuntSummary<'_>) -> String {
+    match summary.session.mixed_runs {
+        _ if summary.plan.binary_b.is_none() => String::new(),
+        0 => "  mixed versions: NO run had a fault while only some nodes ran --binary-b\n".into(),
+        runs => format!(
+            "  mixed versions: {} had faults while only some nodes ran --binary-b\n",
+            counted(runs, "run")
+        ),
+    }
+}
+
 /// The violation that has ended the hunt, or else all that the hunt did and left undone.
 pub(in crate::cli::hunt) fn details(summary: &HuntSummary<'_>) -> String {
     let (session, corpus) = (&summary.session, summary.corpus);
@@ -138,6 +149,7 @@ pub(in crate::cli::hunt) fn details(summary: &HuntSummary<'_>) -> String {
         [
             simulated(summary),
             session.reached.text(summary.plan),
+            mixed_versions(summary),
             session.reached.missed(summary.plan),
             session.outages.text(),
             past_violations(summary),
