@@ -1,10 +1,9 @@
-//! `partita compare SIDE SIDE...`: compares runs, matrix runs, targets or builds.
+//! `partita compare SIDE SIDE...`: compares releases, hunts, runs, matrix runs, targets or builds.
 
 use partita_checker::Verdict;
 
 use super::{Failure, print, print_json, run_options, say};
 use crate::compare::gather_results::Sides;
-use crate::compare::table;
 
 /// Arguments of `compare`.
 #[derive(clap::Args)]
@@ -18,13 +17,10 @@ pub(super) struct Arguments {
 
 pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
     let progress: fn(&str) = if arguments.json { |_| () } else { say };
-    let sides = arguments.sides.measure(run_options::parse, progress, say)?;
-    let (base, others) = (&sides[0], &sides[1..]);
-    if arguments.json {
-        print_json(&table::json(base, others));
-    } else {
-        let text = |(place, side)| table::text(base, side, &table::letter(place));
-        print(&(1..).zip(others).map(text).collect::<Vec<_>>().join("\n"));
+    let comparison = arguments.sides.measure(run_options::parse, progress, say)?;
+    match arguments.json {
+        true => print_json(&comparison.json()),
+        false => print(&comparison.text()),
     }
-    Ok(Verdict::Valid)
+    Ok(comparison.failure().map_or(Verdict::Valid, |it| it.0))
 }

@@ -135,7 +135,7 @@ enum Verb {
     Matrix(matrix::Arguments),
     /// Merge the shards of a matrix into one result
     Merge(merge::Arguments),
-    /// Compare runs, matrix runs, targets or builds: verdicts, throughput and latency
+    /// Compare releases, hunts, runs, targets or builds: findings, throughput and latency
     Compare(compare::Arguments),
     /// Browse runs and matrix runs in a browser on this machine
     Serve(serve::Arguments),

@@ -23,7 +23,8 @@ pub(crate) struct Line {
 
 /// Every measure that both have.
 pub(crate) fn lines(a: &Side, b: &Side) -> Vec<Line> {
-    let mut lines = vec![found(a, b)];
+    // Hunts choose their runs by what they have seen, so their runs have no pairs and no rate.
+    let mut lines = Vec::from_iter((!a.verdicts.is_empty() || !b.verdicts.is_empty()).then(|| found(a, b)));
     for (name, of_a) in &a.measures {
         let Some(of_b) = b.measures.get(name) else {
             continue;
@@ -123,7 +124,8 @@ pub(crate) fn letter(place: usize) -> String {
 }
 
 /// For people: a table with a column for each side, and one that says how the other side differs from A, the first.
-pub(crate) fn text(a: &Side, b: &Side, letter: &str) -> String {
+/// `has_more`: findings or troubles follow, which may be a difference.
+pub(crate) fn text(a: &Side, b: &Side, letter: &str, has_more: bool) -> String {
     let verdicts = |side: &Side| {
         let counts = side
             .verdicts
@@ -132,7 +134,10 @@ pub(crate) fn text(a: &Side, b: &Side, letter: &str) -> String {
             .map(|(verdict, count)| format!("{count} {verdict}"));
         counts.collect::<Vec<_>>().join(", ")
     };
-    let lines = lines(a, b);
+    let (lines, names) = (lines(a, b), format!("A = {}\n{letter} = {}\n", a.name, b.name));
+    if lines.is_empty() {
+        return names;
+    }
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.add_row(["", "A", letter, &format!("{letter} compared with A")]);
@@ -141,10 +146,10 @@ pub(crate) fn text(a: &Side, b: &Side, letter: &str) -> String {
     for (column, alignment) in table.column_iter_mut().zip([Left, Right, Right, Left]) {
         column.set_padding((0, 2)).set_cell_alignment(alignment);
     }
-    let mut out = format!("A = {}\n{letter} = {}\n\n{}\n", a.name, b.name, table.trim_fmt());
+    let mut out = format!("{names}\n{}\n", table.trim_fmt());
     if a.trials.max(b.trials) <= 1 && a.measures.values().all(|pairs| pairs.len() <= 1) {
         out.push_str("\nA single run per side gives no confidence interval: any difference may be chance.\n");
-    } else if lines.iter().all(|line| !line.differs) {
+    } else if !has_more && lines.iter().all(|line| !line.differs) {
         let _ = writeln!(out, "\nNo difference between A and {letter} is shown.");
     }
     out
@@ -194,10 +199,10 @@ mod tests {
         let new = side("new", 9, &[200.0, 196.0, 204.0]);
         insta::assert_snapshot!(
             [
-                text(&old, &new, "B"),
-                text(&old, &old, "C"),
-                text(&old, &side("one", 1, &[300.0]), "D"),
-                text(&old, &side("dead", 0, &[0.0, 0.0, 0.0]), "E")
+                text(&old, &new, "B", false),
+                text(&old, &old, "C", false),
+                text(&old, &side("one", 1, &[300.0]), "D", false),
+                text(&old, &side("dead", 0, &[0.0, 0.0, 0.0]), "E", false)
             ]
             .join("\n")
         );

@@ -13,6 +13,7 @@ mod challenges;
 mod change_stream;
 mod checking;
 mod ci_templates;
+mod comparing;
 mod config_file;
 mod consensus;
 mod consistency_levels;

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use partita_nemesis::containers::Container;
@@ -47,14 +47,17 @@ impl Programs {
     }
 }
 
+/// Where a program is. A bare name is looked up on the search path.
+pub(crate) fn located(program: &Path) -> PathBuf {
+    let name = program.to_str().filter(|_| program.components().count() == 1);
+    let found = name.and_then(|name| SearchPath::from_environment().find(name));
+    found.unwrap_or_else(|| program.to_owned())
+}
+
 /// The path and checksum of a program.
 fn identify(program: &Program) -> String {
-    // A bare name is looked up on the search path.
-    let is_bare = program.path.components().count() == 1;
-    let found = program.path.to_str().filter(|_| is_bare);
-    let found = found.and_then(|name| SearchPath::from_environment().find(name));
-    let path = found.as_deref().unwrap_or(&program.path);
-    match sum(path) {
+    let path = located(&program.path);
+    match sum(&path) {
         Ok(sum) => format!("{} (crc32 {sum:08x})", path.display()),
         Err(error) => format!("{} ({error})", path.display()),
     }

@@ -13,6 +13,7 @@
 //!   snapshots, changes of members and restarts. [`warnings`]: its leaks and outages.
 //! - [`saved_state`]: the stored state, in the [`directory`]. [`summary`]: the verdict.
 //! - [`options`]: which options of `run` a hunt takes. [`shards`]: a hunt on other machines.
+//! - [`single_try`]: the plan of a finding, for a comparison.
 //! - [`simulation`]: the share of a definition's host.
 
 mod adoption;
@@ -34,6 +35,7 @@ pub(crate) mod room;
 pub(crate) mod saved_state;
 pub(crate) mod shards;
 pub(crate) mod simulation;
+pub(crate) mod single_try;
 mod spent;
 pub(crate) mod sql;
 mod steering;
