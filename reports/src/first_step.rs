@@ -5,6 +5,7 @@ use partita_history::ordered_map::RESTART;
 use partita_stored_run::Listed;
 
 use crate::report::Report;
+use crate::run_words::RunWords;
 
 /// The checks that see a node take a wrong step. The others see what has come of one.
 const STEPS: [&str; 6] = [
@@ -36,6 +37,21 @@ impl Report<'_> {
         };
         let first = all.find(|(_, it)| is_step(it) || is_harm(it))?;
         is_step(first.1).then_some(first)
+    }
+
+    /// The stack trace of the first crash, with a sentence to stand above it if the headline ends with another violation.
+    pub(crate) fn stack(&self) -> Option<(Option<String>, &str)> {
+        let facts = &self.summary.facts;
+        let stack = facts
+            .stack
+            .as_ref()
+            .filter(|_| self.verdict() == Verdict::Invalid)?;
+        let is_of_other = self.main_check().is_some_and(|it| it.checker != "processes");
+        let crash = facts
+            .crash
+            .as_deref()
+            .unwrap_or("A node failed with this stack trace");
+        Some((is_of_other.then(|| self.sentence(crash)), stack))
     }
 
     /// The first violation, if the run had faults and it came before them all.

@@ -51,12 +51,10 @@ fn render(run: &Report<'_>) -> String {
     for note in summary.facts.missing_failover.iter().chain(&run.all_notes()) {
         paragraph(&mut out, note);
     }
-    if let Some(stack) = summary
-        .facts
-        .stack
-        .as_ref()
-        .filter(|_| run.verdict() == Verdict::Invalid)
-    {
+    if let Some((crash, stack)) = run.stack() {
+        if let Some(crash) = crash {
+            paragraph(&mut out, &crash);
+        }
         let stack = Vec::from_iter(stack.lines().map(display::printable)).join("\n");
         let fence = fence(&stack, 3);
         let _ = write!(out, "{fence}text\n{stack}\n{fence}\n\n");

@@ -192,13 +192,10 @@ fn explanation(page: &mut Sheet, run: &Report<'_>, is_verbose: bool) {
         page.paragraph(note, 2);
         page.gap();
     }
-    if let Some(stack) = run
-        .summary
-        .facts
-        .stack
-        .as_ref()
-        .filter(|_| run.verdict() == Verdict::Invalid)
-    {
+    if let Some((crash, stack)) = run.stack() {
+        if let Some(crash) = crash {
+            page.paragraph(&crash, 2);
+        }
         // A CI's log takes a line that begins with `::` for a command, also behind blanks.
         for line in stack.lines().map(display::printable) {
             let _ = writeln!(page.out, "{}", format!("  | {line}").trim_end());

@@ -70,7 +70,7 @@ pub enum CheckKind {
     Consensus,
     /// No assertion in the code of a node failed.
     Assertions,
-    /// No log has a sanitizer's report, or a line that the definition forbids.
+    /// No log has a sanitizer's report, a server's own alarm, or a line that the definition forbids.
     Logs,
     /// No node exited by itself.
     Processes,

@@ -126,6 +126,7 @@ impl Target for Etcd {
         // Its status does not show that: a new leader first reports an old term.
         logs_one_leader_a_term: Some(true),
         has_monotonic_status: true,
+        alarms: crate::alarms::ETCD,
         election_log: Some(r" became leader at term ([0-9]+)"),
         event_logs: EventLogs {
             candidate: Some(" became candidate at term ([0-9]+)"),

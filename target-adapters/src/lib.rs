@@ -11,6 +11,7 @@
 
 #![forbid(unsafe_code)]
 
+mod alarms;
 mod bank_over_registers;
 mod client_skeleton;
 mod constant_methods_macro;

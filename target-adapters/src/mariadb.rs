@@ -139,6 +139,7 @@ impl Target for MariaDb {
         },
         can_be_attached: self.attached.is_some(),
         has_leader: false,
+        alarms: if self.is_cluster { crate::alarms::GALERA } else { &[] },
         takes_padded_values: true,
         // A node of a cluster may lag behind the others.
         reads_locally: self.is_cluster,

@@ -150,6 +150,7 @@ impl Target for Nats {
         administers: &[Capability::Members, Capability::Leadership, Capability::EmptyDisks],
         named_faults: &["lost-disk"],
         denials: &[NO_STREAM],
+        alarms: crate::alarms::NATS,
         // The names of the stream's Raft groups begin with `S-`.
         event_logs: EventLogs {
             candidate: Some(r" - S-\S+\] Sending out voteRequest \{term:([0-9]+)"),

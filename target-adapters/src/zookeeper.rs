@@ -48,6 +48,7 @@ impl Target for ZooKeeper {
         name: "zookeeper",
         summary: "Apache ZooKeeper 3.6 or later (Debian: apt-get install zookeeper; another version: --binary FOLDER or JAR)",
         package: Some("zookeeper"),
+        alarms: crate::alarms::ZOOKEEPER,
         objects: &[REGISTER],
         takes_padded_values: true,
         reads_locally: true,

@@ -406,3 +406,17 @@ pub(crate) fn lacks_disks() -> bool {
     let cut = partita_nemesis::fault::find("strict-power-cut").unwrap();
     partita_skip::skip_optional("root and /dev/fuse", cut.impossible().is_none())
 }
+
+#[test]
+fn alarms_count_unless_a_fault_may_make_a_correct_server_raise_one() {
+    for (line, is_excused) in [
+        ("etcd --nemesis kill,partition,power-cut,membership", false),
+        ("etcd --nemesis bit-rot", true),
+        ("etcd --nemesis torn-writes", true),
+        ("etcd --nemesis lost-disk", true),
+        ("etcd --nemesis restore", true),
+        ("nats --nemesis power-cut", true),
+    ] {
+        assert_eq!(asked(line).unwrap().excuses_alarms(), is_excused, "{line}");
+    }
+}

@@ -1,6 +1,7 @@
 //! What `without_faults` means. A run demands only what the system's makers promise.
 
 use anyhow::{Context, bail};
+use partita_generator::possible_fault::FaultRole;
 use partita_nemesis::fault::{self, Exclusion, Fault};
 use partita_targets::Target;
 
@@ -8,6 +9,7 @@ use super::nemesis_syntax::named;
 use super::{Plan, unknown};
 
 const KILL: &str = "kill";
+const TORN_WRITES: &str = "torn-writes";
 /// Only the simulator of a host has it.
 pub(crate) const REST: &str = "rest";
 /// Stands for every fault that crashes a node. So does `kill`, which is the mildest of them.
@@ -101,6 +103,23 @@ impl Plan {
     /// Whether any node need not survive the fault.
     pub(crate) fn is_unpromised(&self, fault: &str) -> bool {
         anywhere(self.target, fault)
+    }
+
+    /// Whether a correct server may find its own state wrong, since a fault may damage its files or take them back in time. Nobody knows
+    /// what was done earlier to a cluster that already runs.
+    pub(crate) fn excuses_alarms(&self) -> bool {
+        let mut faults = self.entries.iter().copied().chain(self.guided_faults());
+        let undoes = |it: &FaultRole| matches!(it, FaultRole::DiskLoss | FaultRole::Rewind);
+        self.placement.is_attached()
+            || faults.any(|it| {
+                let facts = it.facts();
+                facts.is_harsh
+                    || facts.breaks_promises
+                    || facts.needs_strict_disks
+                    || it.name() == TORN_WRITES
+                    || fault::roles(it).iter().any(undoes)
+                    || self.is_unpromised(it.name())
+            })
     }
 
     /// The entries with a shape that the faults of the run must keep within.

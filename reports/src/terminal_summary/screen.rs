@@ -229,7 +229,8 @@ fn blocks(run: &Report<'_>, remarks: &[(&str, &String)], width: usize) -> Vec<Bl
     // How much was done is always said.
     let mut all = Vec::from_iter(work.next());
 
-    let stack = summary.facts.stack.as_ref().filter(|_| is_invalid);
+    let (crash, stack) = run.stack().unzip();
+    all.extend(crash.flatten().map(|it| Block::prose(Story, "", &it, 3)));
     all.extend(stack.map(|stack| {
         // Python has the innermost call last.
         let skipped = if stack.starts_with("Traceback") {

@@ -65,3 +65,13 @@ fn the_list_says_how_many_keys_with_a_violation_it_lacks() {
         "Not listed: violations on 3 more keys (see Checks)."
     );
 }
+
+#[test]
+fn the_stack_of_a_later_crash_stands_under_a_sentence_about_the_crash() {
+    let written = crate::written(&crate::sample::invalid(&crate::brief()));
+    let mut run = partita_stored_run::load(&written.directory).unwrap();
+    run.summary.facts.crash = Some("n2 crashed in `flush`: no log".into());
+    run.summary.facts.stack = Some("0: flush".into());
+    let told = partita_reports::markdown(&run);
+    assert!(told.contains(": no log.\n\n```text\n0: flush"), "{told}");
+}

@@ -29,13 +29,16 @@ pub struct Crash {
     pub stack: String,
 }
 
-/// A sanitizer's report, or a forbidden line.
+/// A sanitizer's report, a forbidden line, or a server's own alarm.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct LoggedError {
     pub node: String,
     pub time: Option<u64>,
-    /// Its name; `None` for a forbidden line.
+    /// Its name; `None` for a line.
     pub sanitizer: Option<String>,
+    /// Whether it is a line by which the server says that its own state is wrong.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_alarm: bool,
     /// The kind of the report, or the pattern that the line matches.
     pub message: String,
     pub functions: Vec<String>,
@@ -64,6 +67,9 @@ impl LoggedError {
         let (node, name) = (printable(&self.node), self.name());
         match &self.sanitizer {
             Some(sanitizer) => format!("{sanitizer} on {node} reports: {name}"),
+            None if self.is_alarm => {
+                format!("{node} logged {name}, which means that its state or a peer's is wrong")
+            }
             None => format!("{node} logged {name}, which the definition forbids"),
         }
     }

@@ -141,6 +141,9 @@ pub struct TargetFacts<'a> {
     pub ignores_sanitizers: bool,
     /// Regular expressions that no line of its logs may match.
     pub forbidden_logs: &'a [String],
+    /// Regular expressions for the lines in which a node says that its own state is wrong. Unlike `forbidden_logs` they are no promise
+    /// that a run must test, and they don't count in a run whose faults may make that state wrong.
+    pub alarms: &'static [&'static str],
     /// The variable and the value that give that up, if there are such.
     pub unstable_with: Option<(&'static str, &'static str)>,
     /// Whether its roles are clients of each other, over connections that a fault can hit.
@@ -332,6 +335,7 @@ impl Default for TargetFacts<'_> {
             has_stable_leader: false,
             ignores_sanitizers: false,
             forbidden_logs: &[],
+            alarms: &[],
             procedures: Default::default(),
             named_faults: &[],
             unstable_with: None,

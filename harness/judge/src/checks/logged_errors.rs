@@ -1,4 +1,4 @@
-//! Checks that no log has a sanitizer's report, or a line that the definition forbids.
+//! Checks that no log has a sanitizer's report, a server's own alarm, or a line that the definition forbids.
 
 use partita_history::counted;
 use partita_stored_run::{CheckOutcome, Held};

@@ -164,7 +164,12 @@ fn link(all: &mut [Violation], stored: &Stored<'_>) {
         .iter()
         .filter(|it| it.verdict == Verdict::Invalid);
     if failed.any(|it| CheckKind::of(it) == CheckKind::Processes) {
-        let is_end = |it: &Violation| is_crash(it) || it.signature.kind() == CheckKind::Logs;
+        // A server goes on after an alarm.
+        let errors = &stored.evidence.logs.errors;
+        let is_alarm = |message: &str| errors.iter().any(|it| it.is_alarm && it.message == message);
+        let is_end = |it: &Violation| {
+            is_crash(it) || it.signature.kind() == CheckKind::Logs && !is_alarm(&it.signature.message)
+        };
         let crash = all
             .iter()
             .position(is_end)

@@ -249,6 +249,10 @@ fn search_logs(
     crashes: &mut Vec<Crash>,
 ) -> anyhow::Result<Logs> {
     let (mut logs, mut errors) = (Logs::default(), Vec::new());
+    let mut facts = run.target.facts();
+    if run.plan.excuses_alarms() {
+        facts.alarms = &[];
+    }
     for node in 0..cluster.len() {
         let Some(log) = run.deployment.log(cluster, node).filter(|it| it.is_file()) else {
             continue;
@@ -265,13 +269,7 @@ fn search_logs(
                 .iter_mut()
                 .filter(|it| it.node == node && sanitizers::is_last_line(&end, &it.last_words)),
         );
-        let found = logged_errors::search(
-            &log,
-            &run.target.facts(),
-            !aborts.is_empty(),
-            &explained,
-            zero.map(|it| it.us),
-        );
+        let found = logged_errors::search(&log, &facts, !aborts.is_empty(), &explained, zero.map(|it| it.us));
         let found = found.with_context(|| format!("can't search `{}`", log.display()))?;
         for crash in aborts {
             crash.is_reported = found.errors.iter().any(|it| it.sanitizer.is_some());

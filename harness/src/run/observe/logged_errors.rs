@@ -1,4 +1,4 @@
-//! Searches the log of a node for the reports of [`sanitizers`], for forbidden lines, and for panics.
+//! Searches the log of a node for the reports of [`sanitizers`], for forbidden lines and alarms, and for panics.
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -39,9 +39,8 @@ pub(crate) fn search(
     explained: &[Range<u64>],
     time_zero_us: Option<i64>,
 ) -> anyhow::Result<Found> {
-    let patterns = facts
-        .forbidden_logs
-        .iter()
+    let patterns = (facts.forbidden_logs.iter().map(String::as_str))
+        .chain(facts.alarms.iter().copied())
         .map(|it| RegexBuilder::new(it).multi_line(true).crlf(true).build());
     let mut patterns = patterns.collect::<Result<Vec<_>, _>>()?;
     let file = File::open(log)?;
@@ -100,6 +99,7 @@ pub(crate) fn search(
                         at,
                         LoggedError {
                             message: printable(pattern.as_str()).into(),
+                            is_alarm: facts.alarms.contains(&pattern.as_str()),
                             quote,
                             ..LoggedError::default()
                         },
@@ -166,6 +166,42 @@ mod tests {
             Vec::from_iter(found.panics.iter().map(|it| &it.1.message)),
             ["real"]
         );
+    }
+
+    #[test]
+    fn a_shipped_target_knows_its_alarms_from_its_warnings() {
+        let cases = [
+            (
+                "zookeeper",
+                "ERROR DataTree - Message:Digests are not matching. Value is Zxid. Value:8589934597",
+                "DEBUG DataTree - Digests are matching for Zxid: 200000005",
+            ),
+            (
+                "zookeeper",
+                r#"java.lang.NullPointerException: Cannot read field "hdr" because "pif" is null"#,
+                "WARN Learner - Got zxid 0x200000001 expected 0x1",
+            ),
+            (
+                "nats",
+                "[WRN] Error applying entries to 'A > partita': last sequence mismatch",
+                "[WRN] Error applying entries to 'A > partita': catchup aborted, no leader",
+            ),
+            (
+                "etcd",
+                r#"{"level":"warn","msg":"found hash mismatch"}"#,
+                r#"{"level":"warn","msg":"request cluster ID mismatch"}"#,
+            ),
+        ];
+        for (target, alarm, warning) in cases {
+            let log = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&log, format!("{warning}\n{alarm}\n")).unwrap();
+            let facts = partita_targets::find(target).unwrap().facts();
+            let found = search(log.path(), &facts, false, &[], None).unwrap().errors;
+            assert_eq!(
+                Vec::from_iter(found.iter().map(|it| (it.is_alarm, &*it.quote))),
+                [(true, alarm)]
+            );
+        }
     }
 
     #[test]

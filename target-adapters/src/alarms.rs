@@ -1,0 +1,35 @@
+//! The [alarms](crate::TargetFacts::alarms) of the shipped targets.
+//!
+//! A line belongs here only if the server's source reaches it by no path but a bug or damaged data. One that is always followed by an
+//! exit is left out, since the exit is a violation already.
+
+/// `server/etcdserver/corrupt.go`. etcd makes these comparisons only if the user turns them on.
+pub(crate) const ETCD: &[&str] = &[
+    // `PeriodicCheck`: a member's hash has changed at one revision, or differs from the leader's.
+    "found hash mismatch",
+    "same compact revision then hashes must match",
+    // `CompactHashCheck`.
+    "Detected compaction hash mismatch",
+];
+
+pub(crate) const ZOOKEEPER: &[&str] = &[
+    // `DataTree.reportDigestMismatch`: the tree is not what the leader had at the same transaction.
+    "Digests are not matching",
+    // `ZKDatabase.addCommittedProposal`, since 3.9.4: the committed transactions have a hole.
+    "Committed proposal cached out of order",
+    // `Learner.syncWithLeader`: a follower has dropped a proposal that the leader then commits (ZOOKEEPER-4394). Java names the variable
+    // since version 15.
+    r#"NullPointerException: Cannot read field "hdr" because "pif" is null"#,
+];
+
+pub(crate) const NATS: &[&str] = &[
+    // `jetstream_cluster.go`, `monitorStream`: a replica is not at the message that a committed entry follows.
+    "Error applying (stream )?entries to .*: last sequence mismatch",
+    // `raft.go`, `storeToWAL`: an entry was stored at another index than its own.
+    "Wrong index, ae is ",
+    // `filestore.go`, `_writeFullState`: a stream's totals differ from those of its blocks.
+    "Stream state encountered internal inconsistency on write",
+];
+
+/// `galera/src/replicator_smm.cpp`, `process_apply_error`: a node could not apply what the others could, and was outvoted.
+pub(crate) const GALERA: &[&str] = &["Inconsistency detected: Inconsistent by consensus"];
