@@ -3,6 +3,7 @@
 mod cookies;
 mod filling;
 mod redirects;
+mod resending;
 mod session;
 mod steps;
 
@@ -18,6 +19,7 @@ use partita_history::{Cause, Outcome, Value, object};
 use reqwest::header::{HeaderMap, HeaderName};
 use tokio::time::{Instant, sleep};
 
+pub(super) use self::resending::Resent;
 pub(super) use self::session::SessionSpec;
 use self::session::{NoLogin, Session};
 use self::steps::Prepared;
@@ -139,6 +141,11 @@ impl Call {
         requests.any(|ask| ask.has(name))
     }
 
+    /// Whether a server can tell that it has seen its last request before.
+    pub(super) fn is_numbered(&self) -> bool {
+        self.ask.has(SEQUENCE) || self.headers.iter().any(|it| it.1.has(SEQUENCE))
+    }
+
     /// A field that one of its requests needs, and that the value lacks.
     fn missing_field(&self, object: &str, request: Request<'_>) -> Option<&str> {
         let templates = self.before.iter().chain([self]).flat_map(|step| {
@@ -240,7 +247,7 @@ pub(super) enum Attempt {
     Done(Completion),
     /// The node was not reached.
     Unreachable(Completion),
-    /// The node certainly did nothing, so another node can be tried. The completion applies if none succeeds.
+    /// The node certainly did nothing, or the request has a number, so another node can be tried. The completion applies if none succeeds.
     Redirect(Completion),
 }
 
@@ -294,23 +301,36 @@ impl Driver for CallClient {
         let mut returns = !self.fails_over;
         // An attempt that may have taken effect. No later refusal undoes it.
         let mut doubt = None;
+        // The values with which it was sent. A new login or new steps might make it another request in the eyes of the server.
+        let (mut open, mut is_resent) = (None, false);
         loop {
             while !takes_it(at) {
                 at = (at + 1) % nodes;
             }
-            let tried = self.try_at(&mut at, call, request, deadline).await;
+            let tried = match &open {
+                Some(saved) => {
+                    let (tried, _) = self.send(&mut at, (call, request, saved), true, deadline).await;
+                    is_resent |= !matches!(tried, Attempt::Unreachable(_));
+                    tried
+                }
+                None => self.try_at(&mut at, call, request, &mut open, deadline).await,
+            };
+            let gives_up = stays && open.is_none();
             let (completion, serves, is_over) = match tried {
                 Attempt::Done(completion) => (completion, true, true),
                 Attempt::Unreachable(completion) => {
                     returns = true;
-                    (completion, false, stays)
+                    (completion, false, gives_up)
                 }
-                Attempt::Redirect(completion) => (completion, false, stays),
+                Attempt::Redirect(completion) => (completion, false, gives_up),
             };
             if completion.outcome == Outcome::Info && !only_reads(self.object, f) {
                 doubt = Some(completion.clone());
             }
             if is_over || Instant::now() + MIN_ATTEMPT_TIME >= deadline {
+                if is_resent {
+                    self.target.state.resent.count();
+                }
                 self.sequence += 1 + call.before.len() as u64;
                 let completion = doubt
                     .filter(|_| completion.outcome == Outcome::Fail)
@@ -326,10 +346,10 @@ impl Driver for CallClient {
                 return Ok(Completion { node, ..completion });
             }
             asked += 1;
-            if asked % nodes == 0 {
+            if stays || asked % nodes == 0 {
                 sleep(PAUSE).await;
             }
-            at = (at + 1) % nodes;
+            at = (at + usize::from(!stays)) % nodes;
         }
     }
 }
@@ -369,8 +389,15 @@ impl CallClient {
         is_read && self.reads == Reads::Local || self.is_bound.is_some_and(|is_bound| is_bound || !is_read)
     }
 
-    /// Makes a call at a node. `at` follows redirects.
-    async fn try_at(&self, at: &mut usize, call: &Call, request: Request<'_>, deadline: Instant) -> Attempt {
+    /// Makes a call at a node. `at` follows redirects. `open` gets the values of a request that is to be sent again.
+    async fn try_at(
+        &self,
+        at: &mut usize,
+        call: &Call,
+        request: Request<'_>,
+        open: &mut Option<Saved>,
+        deadline: Instant,
+    ) -> Attempt {
         let mut saved = match self.logged_in(*at, deadline).await {
             Ok(saved) => saved,
             Err(NoLogin::Unanswered(why)) => {
@@ -408,21 +435,45 @@ impl CallClient {
             }
         }
         count(&mut saved, call.before.len() + 1);
-        let filled = &*self.with_pointers(call, request, &saved);
+        let resends = is_free && call.is_numbered() && !self.is_harmless(call, request);
+        let mut until = deadline;
+        if resends {
+            self.target.state.resent.expect();
+            until = resending::end_of_first_attempt(deadline);
+        }
+        let (attempt, is_open) = self.send(at, (call, request, &saved), resends, until).await;
+        *open = is_open.then_some(saved);
+        attempt
+    }
+
+    fn is_harmless(&self, call: &Call, request: Request<'_>) -> bool {
         // Only its method tells that a user's own function reads.
         let gets_a_value = object::find(self.object).is_none() && call.ask.is_get() && call.value.is_some();
-        let is_harmless = only_reads(self.object, request.f) || gets_a_value;
-        match self
-            .exchange(at, filled, request, &saved, is_harmless, deadline)
+        only_reads(self.object, request.f) || gets_a_value
+    }
+
+    /// Sends the last request of a call. Also returns whether it may have changed something, and is to be sent again.
+    async fn send(
+        &self,
+        at: &mut usize,
+        (call, request, saved): (&Call, Request<'_>, &Saved),
+        resends: bool,
+        deadline: Instant,
+    ) -> (Attempt, bool) {
+        let (filled, is_harmless) = (
+            &*self.with_pointers(call, request, saved),
+            self.is_harmless(call, request),
+        );
+        let again = |why| (Attempt::Redirect(Completion::unknown(request, why)), !is_harmless);
+        let attempt = match self
+            .exchange(at, filled, request, saved, is_harmless, deadline)
             .await
         {
             Ok(answer) if self.is_sent_to_login(filled, &answer) => Attempt::Done(Completion::unknown(
                 request,
                 format!("sent to the login page: {}", answer.described()),
             )),
-            Ok(answer) if any_matches(&filled.retry, &answer) => {
-                Attempt::Redirect(Completion::unknown(request, answer.described()))
-            }
+            Ok(answer) if any_matches(&filled.retry, &answer) => return again(answer.described()),
             Ok(answer) => {
                 let attempt = filled.interpret(self.object, request, &answer);
                 self.note_observed(call, request, &attempt, &answer);
@@ -435,8 +486,10 @@ impl CallClient {
                 }
             }
             Err(OpError::Definite(why)) => Attempt::Unreachable(Completion::refused(request, why)),
+            Err(OpError::Indefinite(why)) if resends => return again(why),
             Err(error) => Attempt::Done(error.complete(request)),
-        }
+        };
+        (attempt, false)
     }
 
     /// Sends one request, and follows redirects to other nodes. A node may redirect after it has forwarded a request in vain.

@@ -121,6 +121,7 @@ struct ClusterState {
     clients: Mutex<Option<u64>>,
     /// The number of each key that a `{key_number}` has stood for.
     key_numbers: Mutex<std::collections::BTreeMap<Option<partita_history::Value>, i64>>,
+    resent: call_client::Resent,
     own_program: PathBuf,
     shipped_roles: Vec<ShippedRole>,
     life_cycle: LifeCycle,
@@ -499,6 +500,7 @@ impl Target for DefinedTarget {
             .into_iter()
             .chain(of_targets.filter(|remark| !matches!(remark, Remark::UnfitPointer { .. })))
             .chain(self.state.refusal.remark())
+            .chain(self.state.resent.remark())
             .chain(self.state.of_groups.get().cloned())
             .chain(self.unfit_pointers())
             .collect()

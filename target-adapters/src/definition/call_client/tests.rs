@@ -125,6 +125,35 @@ async fn a_retry_keeps_its_number_and_no_later_refusal_makes_it_certain() {
     );
 }
 
+#[tokio::test]
+async fn a_numbered_request_is_sent_again_as_it_was_after_a_lost_reply() {
+    let calls = "[register.write]\nbefore = [{ get = '/session', save = { id = '/id' } }]\n\
+                 put = '/{key}/{value}/{id}-{sequence}'\nfail = 409";
+    let (session, lost) = ((200, "", r#"{"id": 7}"#), (0, "", ""));
+    for (last, outcome) in [(200, Outcome::Ok), (409, Info)] {
+        let (done, seen) = perform(calls, "write", "5", &[session, lost, lost, (last, "", "")]).await;
+        assert_eq!(
+            (done.outcome, seen.join(", ").as_str()),
+            (
+                outcome,
+                "n1 GET /session, n1 PUT /x/5/7-2, n2 PUT /x/5/7-2, n3 PUT /x/5/7-2"
+            )
+        );
+    }
+}
+
+#[test]
+fn the_result_says_how_many_numbered_requests_were_sent_again() {
+    let resent = Resent::default();
+    let says = |text| matches!(resent.remark(), Some(crate::Remark::Note(it)) if it.starts_with(text));
+    assert!(resent.remark().is_none());
+    resent.expect();
+    assert!(says("No request was sent again"));
+    resent.count();
+    resent.expect();
+    assert!(says("Clients sent 1 request again"));
+}
+
 const CAS: &str = r#"
 [register.cas]
 before = [{ get = "/{key}", value = "/v", null = 404, fail = 403, save = { version = "/n", tag = "header:ETag" } }]

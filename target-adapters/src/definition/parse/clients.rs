@@ -320,8 +320,7 @@ impl Source<'_> {
         if table.get_ref().line.is_some() && !is_confirmed {
             return Err(self.wrong(table.span(), NEEDS_DONE));
         }
-        let is_numbered = call.ask.has(SEQUENCE) || call.headers.iter().any(|it| it.1.has(SEQUENCE));
-        if !call.retry.is_empty() && !is_numbered && !signature.is_some_and(|it| it.is_read_only) {
+        if !call.retry.is_empty() && !call.is_numbered() && !signature.is_some_and(|it| it.is_read_only) {
             let message = "[client] retry may send this call twice, so it needs a {sequence} by which the server tells that";
             return Err(self.wrong(table.span(), message));
         }
