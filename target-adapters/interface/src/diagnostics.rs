@@ -13,6 +13,8 @@ pub enum Remark {
     Breach(String),
     /// A node is not going to start, so there is no need to wait for it.
     NoStart(String),
+    /// So many requests with a number were sent again. It is no problem, but the result says so.
+    Resent(u64),
     /// A pointer of a definition has fitted no response so far.
     UnfitPointer {
         /// Names the pointer, and quotes a response.

@@ -2,7 +2,6 @@
 
 use std::sync::Mutex;
 
-use partita_history::counted;
 use tokio::time::Instant;
 
 use super::MIN_ATTEMPT_TIME;
@@ -32,13 +31,6 @@ impl Resent {
     }
 
     pub(in crate::definition) fn remark(&self) -> Option<Remark> {
-        Some(Remark::Note(match (*lock(&self.0))? {
-            0 => "No request was sent again, so nothing shows that a repeated {sequence} is applied once."
-                .into(),
-            count => format!(
-                "Clients sent {} again with the same {{sequence}}.",
-                counted(count, "request")
-            ),
-        }))
+        lock(&self.0).map(Remark::Resent)
     }
 }

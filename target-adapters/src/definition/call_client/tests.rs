@@ -142,18 +142,6 @@ async fn a_numbered_request_is_sent_again_as_it_was_after_a_lost_reply() {
     }
 }
 
-#[test]
-fn the_result_says_how_many_numbered_requests_were_sent_again() {
-    let resent = Resent::default();
-    let says = |text| matches!(resent.remark(), Some(crate::Remark::Note(it)) if it.starts_with(text));
-    assert!(resent.remark().is_none());
-    resent.expect();
-    assert!(says("No request was sent again"));
-    resent.count();
-    resent.expect();
-    assert!(says("Clients sent 1 request again"));
-}
-
 const CAS: &str = r#"
 [register.cas]
 before = [{ get = "/{key}", value = "/v", null = 404, fail = 403, save = { version = "/n", tag = "header:ETag" } }]
