@@ -85,6 +85,8 @@ pub enum CheckKind {
     RestoredState,
     /// In the end, all nodes list the same members.
     Members,
+    /// An acknowledged change of members had a majority, and was not lost.
+    MemberChanges,
     /// No term had two leaders.
     Leaders,
     /// A healthy majority served writes, its replicas advanced, and it kept its leader.
@@ -115,7 +117,7 @@ pub enum CheckKind {
 }
 
 impl CheckKind {
-    pub const ALL: [Self; 32] = [
+    pub const ALL: [Self; 33] = [
         Self::Linearizability,
         Self::Answers,
         Self::Values,
@@ -130,6 +132,7 @@ impl CheckKind {
         Self::Replicas,
         Self::RestoredState,
         Self::Members,
+        Self::MemberChanges,
         Self::Leaders,
         Self::Outage,
         Self::ReplicaProgress,
@@ -167,6 +170,7 @@ impl CheckKind {
             Self::Replicas => "replicas",
             Self::RestoredState => "restored-state",
             Self::Members => "members",
+            Self::MemberChanges => "member-changes",
             Self::Leaders => "leaders",
             Self::Outage => "max-outage",
             Self::ReplicaProgress => "replica-progress",
@@ -208,6 +212,7 @@ impl CheckKind {
             Self::Durability => Some("acknowledged write is gone"),
             Self::Replicas => Some("replicas disagree"),
             Self::Members => Some("member lists disagree"),
+            Self::MemberChanges => Some("change of members wrongly acknowledged"),
             Self::Leaders => Some("two leaders in one term"),
             Self::Values => Some("large value mishandled"),
             Self::Invariants | Self::Consensus => Some("broken invariant"),
@@ -248,7 +253,7 @@ mod tests {
         let ends = ["time limit", "interrupted", "violation", "all was done"];
         assert_eq!(ends.map(|name| EndReason::from(name.to_owned())), EndReason::ALL);
         let checks = "linearizability answers values invariants consensus assertions logs processes recovery durability settle replicas restored-state \
-                      members leaders max-outage replica-progress stable-leader availability \
+                      members member-changes leaders max-outage replica-progress stable-leader availability \
                       max-msgs-per-op max-median-latency max-stable-latency crash-states disks exercised faults rate functions snapshots \
                       breakpoints groups objects";
         let checks: Vec<CheckKind> = checks.split(' ').map(|name| name.to_owned().into()).collect();

@@ -155,6 +155,18 @@ pub enum Event {
     Truncated {},
     /// Its truncations during the load would have been seen.
     ShowsTruncations {},
+    /// Partita asks for a change of its membership. The next two name this event by its time.
+    ChangeAsked(MemberChange),
+    /// The node `by` has answered with a success.
+    ChangeAcknowledged {
+        asked: u64,
+        by: String,
+    },
+    /// The change is made, or was certainly refused. Without this event it may still take effect.
+    ChangeEnded {
+        asked: u64,
+        is_made: bool,
+    },
     /// Its members before the load.
     FirstMembers(Vec<String>),
     /// The next three are from after the load, when the nodes have had time to agree.
@@ -166,6 +178,15 @@ pub enum Event {
         left_out: u64,
         replica: Result<Replica, String>,
     },
+}
+
+/// What a node is to become.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum MemberChange {
+    Voter,
+    Learner,
+    Removed,
 }
 
 /// A status. A number that the system does not have is 0.

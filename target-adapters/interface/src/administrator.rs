@@ -60,11 +60,25 @@ pub enum Changed {
     Unknown(String),
 }
 
+/// Is told the index of a node that has just answered a request for a change of members with a success.
+pub type Acknowledged<'a> = &'a (dyn Fn(usize) + Sync);
+
 /// Changes a cluster as its operator would.
 pub trait Administrator: Send + Sync {
     /// Makes a change, at the right node. Returns when it is done, or at the timeout. A change for which the system has no call
     /// is `Rejected`.
     fn change(&self, change: Change) -> BoxFuture<'_, Changed>;
+
+    /// Makes a change like [`change`](Self::change). If the system's own success means that a majority has committed a change of members,
+    /// this calls `acknowledged` at each, and the run holds the system to that. A change that was not necessary is not acknowledged.
+    fn change_and_tell<'a>(
+        &'a self,
+        change: Change,
+        acknowledged: Acknowledged<'a>,
+    ) -> BoxFuture<'a, Changed> {
+        let _ = acknowledged;
+        self.change(change)
+    }
 
     /// Does what an operator can to make the leader drop the entries that its log has now. Returns whether it should have none left.
     fn truncate_log(&self, leader: usize) -> BoxFuture<'_, bool> {

@@ -137,7 +137,7 @@ use std::future::Future;
 use std::net::SocketAddr;
 use std::pin::Pin;
 
-pub use administrator::{Administrator, Capability, Change, Changed, Maintenance};
+pub use administrator::{Acknowledged, Administrator, Capability, Change, Changed, Maintenance};
 pub use client::{Client, ClientOptions, Completion, RECOVER, Reads, Request};
 pub use command_fault::{CommandFault, FaultCommands};
 pub use diagnostics::Remark;

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use partita_target::Acknowledged;
 use serde::de::IgnoredAny;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -109,43 +110,69 @@ impl EtcdAdministrator {
         })
     }
 
-    async fn add(&self, node: usize, is_learner: bool, deadline: Instant) -> Result<(), ChangeError> {
+    async fn add(
+        &self,
+        node: usize,
+        is_learner: bool,
+        acknowledged: Acknowledged<'_>,
+        deadline: Instant,
+    ) -> Result<(), ChangeError> {
         let url = peer_url(&self.cluster[node]);
         let (leader, members) = self.members(deadline).await?;
         if member_at(&members, &url).is_some() {
             return Ok(());
         }
         let body = json!({ "peerURLs": [url], "isLearner": is_learner });
-        let answer = self.request(leader, "/v3/cluster/member/add", &body, deadline);
-        unless_already(MEMBER_ALREADY, answer.await)
+        let answer = self.request(
+            self.cluster[leader].control,
+            "/v3/cluster/member/add",
+            &body,
+            deadline,
+        );
+        unless_already(MEMBER_ALREADY, answer.await.inspect(|()| acknowledged(leader)))
     }
 
-    async fn make_voter(&self, node: usize, deadline: Instant) -> Result<(), ChangeError> {
+    async fn make_voter(
+        &self,
+        node: usize,
+        acknowledged: Acknowledged<'_>,
+        deadline: Instant,
+    ) -> Result<(), ChangeError> {
         let (leader, members) = self.members(deadline).await?;
         match member_at(&members, &peer_url(&self.cluster[node])) {
             None => Err(Changed::Rejected("it is no member".into())),
             Some(member) if !member.is_learner => Ok(()),
-            Some(member) => {
-                self.request(
-                    leader,
+            Some(member) => self
+                .request(
+                    self.cluster[leader].control,
                     "/v3/cluster/member/promote",
                     &json!({ "ID": member.id }),
                     deadline,
                 )
                 .await
-            }
+                .inspect(|()| acknowledged(leader)),
         }
     }
 
-    async fn remove(&self, node: usize, deadline: Instant) -> Result<(), ChangeError> {
+    async fn remove(
+        &self,
+        node: usize,
+        acknowledged: Acknowledged<'_>,
+        deadline: Instant,
+    ) -> Result<(), ChangeError> {
         let (leader, members) = self.members(deadline).await?;
         let Some(member) = member_at(&members, &peer_url(&self.cluster[node])) else {
             return Ok(());
         };
         // Remove by id, which is never reused, so that a late request can't remove another member.
         let body = json!({ "ID": member.id });
-        let answer = self.request(leader, "/v3/cluster/member/remove", &body, deadline);
-        unless_already(NO_MEMBER, answer.await)
+        let answer = self.request(
+            self.cluster[leader].control,
+            "/v3/cluster/member/remove",
+            &body,
+            deadline,
+        );
+        unless_already(NO_MEMBER, answer.await.inspect(|()| acknowledged(leader)))
     }
 
     async fn transfer(&self, to: Option<usize>, deadline: Instant) -> Result<(), ChangeError> {
@@ -226,7 +253,7 @@ impl EtcdAdministrator {
     }
 
     /// The leader, and the members with all changes that were acknowledged before this call.
-    async fn members(&self, deadline: Instant) -> Result<(SocketAddr, Vec<Member>), ChangeError> {
+    async fn members(&self, deadline: Instant) -> Result<(usize, Vec<Member>), ChangeError> {
         let replies = self.statuses(deadline).await;
         let (leader, _) = leader(&replies).ok_or_else(no_leader)?;
         let at = self.cluster[leader].control;
@@ -236,7 +263,7 @@ impl EtcdAdministrator {
             let IgnoredAny = http::query(&self.http, at, "/v3/kv/range", json!({ "key": "AA==" })).await?;
             status_observer::members(&self.http, at).await
         };
-        Ok((at, read_only_step(deadline, asked).await?.members))
+        Ok((leader, read_only_step(deadline, asked).await?.members))
     }
 
     /// The statuses of the nodes that answer promptly.
@@ -317,14 +344,22 @@ fn unless_already(already_done_error: &str, answer: Result<(), ChangeError>) -> 
 
 impl Administrator for EtcdAdministrator {
     fn change(&self, change: Change) -> BoxFuture<'_, Changed> {
+        self.change_and_tell(change, &|_| ())
+    }
+
+    fn change_and_tell<'a>(
+        &'a self,
+        change: Change,
+        acknowledged: Acknowledged<'a>,
+    ) -> BoxFuture<'a, Changed> {
         Box::pin(async move {
             let deadline = Instant::now() + self.timeout;
             let made = match change {
-                Change::Add(node) => self.add(node, false, deadline).await,
-                Change::AddLearner(node) => self.add(node, true, deadline).await,
-                Change::Promote(node) => self.make_voter(node, deadline).await,
+                Change::Add(node) => self.add(node, false, acknowledged, deadline).await,
+                Change::AddLearner(node) => self.add(node, true, acknowledged, deadline).await,
+                Change::Promote(node) => self.make_voter(node, acknowledged, deadline).await,
                 Change::Demote(_) => Err(Changed::Rejected("etcd has no call for it".into())),
-                Change::Remove(node) => self.remove(node, deadline).await,
+                Change::Remove(node) => self.remove(node, acknowledged, deadline).await,
                 Change::Transfer(to) => self.transfer(to, deadline).await,
                 Change::Snapshot(node) => self.snapshot(node, deadline).await,
             };

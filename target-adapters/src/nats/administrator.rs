@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use partita_target::Acknowledged;
 use serde::Deserialize;
 use serde_json::json;
 use tokio::task::JoinSet;
@@ -40,15 +41,23 @@ pub(super) struct NatsAdministrator {
 
 impl Administrator for NatsAdministrator {
     fn change(&self, change: Change) -> BoxFuture<'_, Changed> {
+        self.change_and_tell(change, &|_| ())
+    }
+
+    fn change_and_tell<'a>(
+        &'a self,
+        change: Change,
+        acknowledged: Acknowledged<'a>,
+    ) -> BoxFuture<'a, Changed> {
         Box::pin(async move {
             match change {
                 Change::Add(node) => {
-                    self.follow(node, |reports, name| reports.to_add(node, name))
+                    self.follow(node, |reports, name| reports.to_add(node, name), &|_| ())
                         .await
                 }
                 Change::Remove(node) => {
                     let changed = self
-                        .follow(node, |reports, name| reports.to_remove(node, name))
+                        .follow(node, |reports, name| reports.to_remove(node, name), acknowledged)
                         .await;
                     if changed == Changed::Done {
                         self.names.note_removed(&self.cluster[node]);
@@ -113,7 +122,12 @@ impl NatsAdministrator {
     }
 
     /// Takes the steps of a change of members until it is done, or the time is over.
-    async fn follow(&self, node: usize, next: impl Fn(&Reports<'_>, &str) -> MembershipStep) -> Changed {
+    async fn follow(
+        &self,
+        node: usize,
+        next: impl Fn(&Reports<'_>, &str) -> MembershipStep,
+        acknowledged: Acknowledged<'_>,
+    ) -> Changed {
         let (name, began) = (self.names.current(&self.cluster[node]), Instant::now());
         let (mut may_take_effect, mut has_refilled) = (false, false);
         loop {
@@ -132,8 +146,14 @@ impl NatsAdministrator {
                 }
                 MembershipStep::RemoveServer(at, server) => {
                     let request = json!({ "peer": server }).to_string();
-                    let asked = self.ask(at, Some(OPERATOR), "$JS.API.SERVER.REMOVE", &request);
-                    asked.await.map_or_else(|changed| changed, proposed)
+                    let asked = self
+                        .ask(at, Some(OPERATOR), "$JS.API.SERVER.REMOVE", &request)
+                        .await;
+                    // Releases without pull request 7581 say so before they have a quorum, which is the bug that it has mended.
+                    if matches!(asked, Ok(None)) {
+                        acknowledged(at);
+                    }
+                    asked.map_or_else(|changed| changed, proposed)
                 }
                 MembershipStep::RemovePeer(at, server) => {
                     let request = json!({ "peer": server }).to_string();

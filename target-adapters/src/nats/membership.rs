@@ -2,7 +2,7 @@
 //!
 //! A server is removed from the group of all servers, because its disk is going to be wiped. That group's leader then takes it out of
 //! the stream. A new server joins by itself, and gets the stream's free place (`jetstream_cluster.go`, `processRemovePeer` and
-//! `processAddPeer`). The answer to a removal says only that it was proposed, so a change is done when the servers show it.
+//! `processAddPeer`). The answer to a removal says nothing of the stream, so a change is done when the servers show it.
 
 use super::monitoring::{Group, Report};
 use super::server_names::node_of;

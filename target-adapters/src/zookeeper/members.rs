@@ -5,6 +5,8 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use partita_target::Acknowledged;
+
 use super::errors;
 use super::jute::Writer;
 use super::session::{OpCode, Session};
@@ -67,9 +69,14 @@ pub(super) struct Reconfigurer {
 
 impl Reconfigurer {
     /// To add a member, or to remove one that is none, changes nothing and succeeds.
-    async fn reconfigure(&self, joining: Option<String>, leaving: Option<String>) -> Changed {
-        let at = self.cluster[self.asked.fetch_add(1, Relaxed) % self.cluster.len()].client;
-        let mut session = match within(self.timeout, Session::open(at)).await {
+    async fn reconfigure(
+        &self,
+        joining: Option<String>,
+        leaving: Option<String>,
+        acknowledged: Acknowledged<'_>,
+    ) -> Changed {
+        let at = self.asked.fetch_add(1, Relaxed) % self.cluster.len();
+        let mut session = match within(self.timeout, Session::open(self.cluster[at].client)).await {
             Ok(session) => session,
             Err(why) => return Changed::Rejected(why),
         };
@@ -81,7 +88,10 @@ impl Reconfigurer {
                 None => record.int(-1),
             });
         match within(self.timeout, session.ask(OpCode::Reconfig, texts.long(-1))).await {
-            Ok(reply) if reply.error == 0 => Changed::Done,
+            Ok(reply) if reply.error == 0 => {
+                acknowledged(at);
+                Changed::Done
+            }
             Ok(reply) if reply.error == NO_QUORUM => {
                 Changed::Rejected("too few of the new members are connected and up to date".into())
             }
@@ -97,12 +107,24 @@ impl Reconfigurer {
 
 impl Administrator for Reconfigurer {
     fn change(&self, change: Change) -> BoxFuture<'_, Changed> {
+        self.change_and_tell(change, &|_| ())
+    }
+
+    fn change_and_tell<'a>(
+        &'a self,
+        change: Change,
+        acknowledged: Acknowledged<'a>,
+    ) -> BoxFuture<'a, Changed> {
         match change {
-            Change::Add(node) => {
-                Box::pin(self.reconfigure(Some(self.ids.dynamic_line(&self.cluster, node)), None))
-            }
+            Change::Add(node) => Box::pin(self.reconfigure(
+                Some(self.ids.dynamic_line(&self.cluster, node)),
+                None,
+                acknowledged,
+            )),
             Change::Remove(node) => Box::pin(async move {
-                let changed = self.reconfigure(None, Some(self.ids.of(node).to_string())).await;
+                let changed = self
+                    .reconfigure(None, Some(self.ids.of(node).to_string()), acknowledged)
+                    .await;
                 if changed == Changed::Done {
                     self.ids.renew(node, self.cluster.len());
                 }

@@ -71,6 +71,9 @@ const CHECKS: &[(CheckKind, Check)] = &[
         run.measured.cluster.restored_state.clone()
     }),
     (CheckKind::Members, |run| run.measured.cluster.members.clone()),
+    (CheckKind::MemberChanges, |run| {
+        run.measured.cluster.member_changes.clone()
+    }),
     (CheckKind::Leaders, |run| run.measured.cluster.leaders.clone()),
     (CheckKind::Outage, |run| liveness::check(run, CheckKind::Outage)),
     (CheckKind::ReplicaProgress, |run| {

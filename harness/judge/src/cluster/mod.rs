@@ -8,6 +8,7 @@ mod exits;
 mod forgotten_term;
 pub(crate) mod groups;
 mod leaders;
+mod member_changes;
 pub mod members;
 pub mod replica_agreement;
 mod replica_story;
@@ -34,6 +35,7 @@ pub(crate) struct ClusterChecks {
     pub(crate) exits: Option<CheckOutcome>,
     pub(crate) leaders: Option<CheckOutcome>,
     pub(crate) members: Option<CheckOutcome>,
+    pub(crate) member_changes: Option<CheckOutcome>,
     pub(crate) replicas: Option<CheckOutcome>,
     pub(crate) restored_state: Option<CheckOutcome>,
     /// The time and place of the first violation of each check that has failed, unless it records those itself.
@@ -82,7 +84,9 @@ impl ClusterChecks {
             (members, of_members),
         ] = found.map(joined);
         let (restored_state, of_restore) = restored_state::check(&Rewind::all_in(record), history).unzip();
+        let (member_changes, of_change) = member_changes::check(record, &history.faults).unzip();
         let sites = [
+            (CheckKind::MemberChanges, of_change.flatten()),
             (CheckKind::Replicas, of_replicas),
             (CheckKind::Leaders, of_leaders),
             (CheckKind::Members, of_members),
@@ -93,6 +97,7 @@ impl ClusterChecks {
             leaders,
             restored_state,
             members,
+            member_changes,
             groups,
             by_group,
             further,

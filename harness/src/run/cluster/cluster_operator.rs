@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime};
 use anyhow::{Context, bail};
 use partita_nemesis::fault::{Absences, ClusterOperator, Rewinder};
 use partita_nemesis::{Cluster, CommandSpec};
+use partita_stored_run::node_record::{Event, MemberChange};
 use partita_target::MemberFacts;
 use partita_targets::{
     Administrator, BoxFuture, Capability, Change, Changed, ClusterTarget, CommandFault, Compatibility,
@@ -236,12 +237,33 @@ impl Operator {
         lock(&self.administrator).clone()
     }
 
-    /// Makes a change through the target's administrator.
+    /// Makes a change through the target's administrator, and records one of members for the judge.
     async fn ask(&self, change: Change) -> Changed {
-        match self.administrator() {
-            Some(administrator) => administrator.change(change).await,
-            None => Changed::Rejected("the target has no such call".into()),
+        let Some(administrator) = self.administrator() else {
+            return Changed::Rejected("the target has no such call".into());
+        };
+        let of_member = match change {
+            Change::Add(node) | Change::Promote(node) => Some((node, MemberChange::Voter)),
+            Change::AddLearner(node) | Change::Demote(node) => Some((node, MemberChange::Learner)),
+            Change::Remove(node) => Some((node, MemberChange::Removed)),
+            Change::Transfer(_) | Change::Snapshot(_) => None,
+        };
+        let recorder = lock(&self.launcher.rewinds).recorder.clone();
+        let Some(((node, to), recorder)) = of_member.zip(recorder) else {
+            return administrator.change(change).await;
+        };
+        let (name, asked) = (self.cluster.name(node), recorder.now());
+        recorder.node_at(asked, name, Event::ChangeAsked(to));
+        let acknowledged = |by| {
+            let by = self.cluster.name(by).into();
+            recorder.node(name, Event::ChangeAcknowledged { asked, by });
+        };
+        let changed = administrator.change_and_tell(change, &acknowledged).await;
+        if !matches!(changed, Changed::Unknown(_)) {
+            let is_made = changed == Changed::Done;
+            recorder.node(name, Event::ChangeEnded { asked, is_made });
         }
+        changed
     }
 
     /// Removes a node. Its program may then end by itself, if the target's programs do.
