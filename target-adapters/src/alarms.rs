@@ -12,14 +12,12 @@ pub(crate) const ETCD: &[&str] = &[
     "Detected compaction hash mismatch",
 ];
 
+/// Not the exception of ZOOKEEPER-4394: the follower only warns of it, and synchronises again.
 pub(crate) const ZOOKEEPER: &[&str] = &[
     // `DataTree.reportDigestMismatch`: the tree is not what the leader had at the same transaction.
     "Digests are not matching",
     // `ZKDatabase.addCommittedProposal`, since 3.9.4: the committed transactions have a hole.
     "Committed proposal cached out of order",
-    // `Learner.syncWithLeader`: a follower has dropped a proposal that the leader then commits (ZOOKEEPER-4394). Java names the variable
-    // since version 15.
-    r#"NullPointerException: Cannot read field "hdr" because "pif" is null"#,
 ];
 
 pub(crate) const NATS: &[&str] = &[

@@ -51,13 +51,18 @@ pub fn shown(summary: &Summary) -> impl Iterator<Item = (&'static str, &String)>
     (summary.facts.remarks()).filter(|(_, text)| !summary.reason.contains(*text))
 }
 
-#[test]
-fn the_result_says_how_many_requests_were_sent_again() {
-    for (count, expected) in [
-        (0, "No request was sent again"),
-        (2, "Clients sent 2 requests again"),
-    ] {
-        let told = facts(&[Remark::Resent(count)], Verdict::Valid).remark.unwrap();
-        assert!(told.starts_with(expected), "{told}");
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_result_says_how_many_requests_were_sent_again() {
+        for (count, expected) in [
+            (0, "No request was sent again"),
+            (2, "Clients sent 2 requests again"),
+        ] {
+            let told = facts(&[Remark::Resent(count)], Verdict::Valid).remark.unwrap();
+            assert!(told.starts_with(expected), "{told}");
+        }
     }
 }

@@ -177,11 +177,6 @@ mod tests {
                 "DEBUG DataTree - Digests are matching for Zxid: 200000005",
             ),
             (
-                "zookeeper",
-                r#"java.lang.NullPointerException: Cannot read field "hdr" because "pif" is null"#,
-                "WARN Learner - Got zxid 0x200000001 expected 0x1",
-            ),
-            (
                 "nats",
                 "[WRN] Error applying entries to 'A > partita': last sequence mismatch",
                 "[WRN] Error applying entries to 'A > partita': catchup aborted, no leader",
