@@ -17,7 +17,9 @@ const ADVICE: &str =
 
 /// Finds ZooKeeper at the given path, or where Debian installs it.
 pub(super) fn locate(named: Option<&Path>) -> Result<Program, String> {
-    let jar = jar(named.unwrap_or(Path::new(JAR)))?;
+    // Nodes start in their own folders.
+    let path = std::path::absolute(named.unwrap_or(Path::new(JAR))).map_err(|it| format!("{it} {ADVICE}"))?;
+    let jar = jar(&path)?;
     let shown = jar.display();
     let run = |class: &str| -> Result<Output, String> {
         let output = java(&jar).arg(class).output();
