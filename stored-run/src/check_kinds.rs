@@ -104,20 +104,21 @@ pub enum CheckKind {
     Disks,
     /// The run did all that was planned.
     Exercised,
-    /// The faults, the rate, the functions, the snapshots and the breakpoints that were asked for, the Raft groups,
+    /// The faults, the rate, the functions, the snapshots, the times and the breakpoints that were asked for, the Raft groups,
     /// and the other types of objects.
     /// These have only gaps, and no verdict.
     Faults,
     Rate,
     Functions,
     Snapshots,
+    Times,
     Breakpoints,
     Groups,
     Objects,
 }
 
 impl CheckKind {
-    pub const ALL: [Self; 33] = [
+    pub const ALL: [Self; 34] = [
         Self::Linearizability,
         Self::Answers,
         Self::Values,
@@ -148,6 +149,7 @@ impl CheckKind {
         Self::Rate,
         Self::Functions,
         Self::Snapshots,
+        Self::Times,
         Self::Breakpoints,
         Self::Groups,
         Self::Objects,
@@ -186,6 +188,7 @@ impl CheckKind {
             Self::Rate => "rate",
             Self::Functions => "functions",
             Self::Snapshots => "snapshots",
+            Self::Times => "times",
             Self::Breakpoints => "breakpoints",
             Self::Groups => "groups",
             Self::Objects => "objects",
@@ -254,7 +257,7 @@ mod tests {
         assert_eq!(ends.map(|name| EndReason::from(name.to_owned())), EndReason::ALL);
         let checks = "linearizability answers values invariants consensus assertions logs processes recovery durability settle replicas restored-state \
                       members member-changes leaders max-outage replica-progress stable-leader availability \
-                      max-msgs-per-op max-median-latency max-stable-latency crash-states disks exercised faults rate functions snapshots \
+                      max-msgs-per-op max-median-latency max-stable-latency crash-states disks exercised faults rate functions snapshots times \
                       breakpoints groups objects";
         let checks: Vec<CheckKind> = checks.split(' ').map(|name| name.to_owned().into()).collect();
         assert_eq!(checks, CheckKind::ALL);

@@ -178,6 +178,11 @@ pub enum Event {
         left_out: u64,
         replica: Result<Replica, String>,
     },
+    /// The contents after a catch-up during the load. They are recorded only if nodes have differed at two looks in a row.
+    DifferingContents {
+        item: String,
+        replica: Result<Replica, String>,
+    },
 }
 
 /// What a node is to become.

@@ -11,6 +11,8 @@ pub(crate) const READ_LIMIT: Duration = Duration::from_secs(20);
 
 /// Why a node that went on while it was read is not compared.
 pub(crate) const STILL_CHANGING: &str = "it is still changing";
+/// Why a node is not read during the load.
+pub(crate) const AWAY: &str = "it was away";
 
 /// How many bytes of a value are shown.
 const SHOWN_BYTES: usize = 24;

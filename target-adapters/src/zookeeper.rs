@@ -3,6 +3,7 @@
 mod client;
 mod errors;
 mod executable;
+mod filler;
 mod jute;
 mod members;
 mod replica_znodes;
@@ -221,7 +222,11 @@ impl Observer for ZooKeeperObserver {
     }
 
     fn contents(&self) -> BoxFuture<'_, Option<Contents>> {
-        Box::pin(async { Some(replica_znodes::read(&self.cluster).await) })
+        Box::pin(async { Some(replica_znodes::read(&self.cluster, |_| true).await) })
+    }
+
+    fn contents_in_load<'a>(&'a self, present: &'a [usize]) -> BoxFuture<'a, Option<Contents>> {
+        Box::pin(async { Some(replica_znodes::read(&self.cluster, |it| present.contains(&it)).await) })
     }
 }
 

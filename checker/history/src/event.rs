@@ -145,7 +145,7 @@ pub struct FaultValue {
     /// For network faults: the directed links that were hit, each as `n1>n2`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<String>,
-    /// What it did, as data. Only injections have it, and only in histories of newer builds.
+    /// What it did, as data. Injections have it in the histories of newer builds, and so does the healing of a fault that has missed its aim.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effect: Option<FaultEffect>,
     /// What the probe saw, as text.
@@ -158,6 +158,13 @@ pub struct FaultValue {
     /// For faults on links: the spans that ended in this phase. [`History::fault_spans`](crate::History::fault_spans) joins them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub spans: Vec<FaultSpan>,
+}
+
+impl FaultValue {
+    /// Whether this is the healing of a fault whose state did not come. Such a fault has not taken effect.
+    pub fn has_missed_aim(&self) -> bool {
+        self.effect.as_ref().is_some_and(|it| it.has_missed_aim)
+    }
 }
 
 /// What an injected fault did to the cluster. The fault reports this itself, so readers need no list of faults.
@@ -176,6 +183,12 @@ pub struct FaultEffect {
     /// The clocks that were changed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub clocks: Vec<ClockChange>,
+    /// How long it had to wait for earlier faults, once it was due.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub late_ms: Option<u64>,
+    /// In a healing: the fault aimed at a state, such as the installation of a snapshot, and that did not come.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_missed_aim: bool,
 }
 
 /// How a clock of a node was changed.

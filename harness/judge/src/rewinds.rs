@@ -148,7 +148,9 @@ pub(crate) fn eras(record: &NodeRecord) -> Vec<Cow<'_, NodeRecord>> {
             .map_or(0, |it| it.switch.end.saturating_add(STALE_NS));
         let during = from..rewinds.get(era).map_or(u64::MAX, |it| it.switch.start);
         let is_own = |it: &&Entry| match it.event {
-            Event::Status(_) | Event::Checksum(_) | Event::Applied(_) => during.contains(&it.time),
+            Event::Status(_) | Event::Checksum(_) | Event::Applied(_) | Event::DifferingContents { .. } => {
+                during.contains(&it.time)
+            }
             Event::Elected { rewinds, .. } => rewinds == era,
             Event::LastChecksum(_) | Event::Contents { .. } => era == rewinds.len(),
             _ => true,

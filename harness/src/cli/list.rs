@@ -221,7 +221,7 @@ fn settings_of(fault: &dyn Fault) -> String {
 }
 
 /// The settings that no fault declares, since they take any text or hold for all faults.
-const FURTHER_SETTINGS: [(&str, &str); 7] = [
+const FURTHER_SETTINGS: [(&str, &str); 8] = [
     (
         "functions",
         "of stall: the functions in which threads are held; names such as \"flush, Log.append\", or \"*\" for all",
@@ -241,6 +241,10 @@ const FURTHER_SETTINGS: [(&str, &str); 7] = [
     (
         "counts_from",
         "of any fault: from when its length counts; one of \"probe\", \"start\"",
+    ),
+    (
+        "healing",
+        "of any fault: what the schedule waits for once it is healed; one of \"caught-up\", \"by-snapshot\"",
     ),
     (
         "load",

@@ -411,6 +411,8 @@ mod tests {
                         to: "n2".into(),
                     }],
                     intermittent: true,
+                    late_ms: Some(1_600),
+                    has_missed_aim: true,
                     clocks: vec![ClockChange {
                         node: "n1".into(),
                         clock: "wall".into(),

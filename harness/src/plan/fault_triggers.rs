@@ -2,6 +2,7 @@
 
 use anyhow::{Context, bail};
 use partita_generator::faults::When;
+use partita_generator::healing::Healing;
 use partita_generator::milestone::Milestone;
 use partita_generator::settings::Settings;
 use partita_nemesis::event::Event;
@@ -32,6 +33,13 @@ impl Constraints<'_> {
         if Event::of(settings).is_some_and(|it| it.is_message()) && self.clock != super::Clock::Supervised {
             bail!(
                 "a fault can wait for a request or a reply only of servers in virtual time: add --virtual-time, or leave out `event`"
+            );
+        }
+        if Healing::of(settings).is_some()
+            && !(self.clock == super::Clock::Real && self.target.facts().has_leader)
+        {
+            bail!(
+                "a schedule can wait for a catch-up only in real time, and if the target has a leader: leave out `healing`"
             );
         }
         if let Some(event) = Milestone::awaited(settings).filter(|it| it.is_event()) {

@@ -70,6 +70,7 @@ use std::time::Duration;
 use anyhow::{Context, bail};
 use partita_checker::Model;
 use partita_generator::faults::{FaultKind, PlannedFault};
+use partita_generator::healing::Healing;
 use partita_generator::milestone::Milestone;
 
 use partita_nemesis::crash_points::CrashPoints;
@@ -368,15 +369,19 @@ impl Plan {
     /// How long the load may last if the system sets the pace, in milliseconds.
     pub(crate) fn longest_ms(&self) -> u64 {
         match self.unset.time_limit {
-            _ if self.has_milestones() => Milestone::LOAD_TIMES * self.time_limit_ms,
+            _ if self.waits_for_states() => Milestone::LOAD_TIMES * self.time_limit_ms,
             true => LONGEST_MS.max(self.time_limit_ms),
             false => self.time_limit_ms,
         }
     }
 
-    /// Whether a fault waits for another. The load then goes on until the schedule is done.
-    pub(crate) fn has_milestones(&self) -> bool {
-        self.awaited_milestones().any(|it| !it.is_event())
+    /// Whether the load goes on until the schedule is done.
+    pub(crate) fn waits_for_states(&self) -> bool {
+        self.faults.iter().any(PlannedFault::waits_for_state)
+    }
+
+    pub(crate) fn waits_for_catch_ups(&self) -> bool {
+        self.faults.iter().any(|it| Healing::of(&it.settings).is_some())
     }
 
     pub(crate) fn awaited_milestones(&self) -> impl Iterator<Item = Milestone> {

@@ -4,6 +4,7 @@
 
 use partita_generator::Op;
 use partita_generator::failpoints::THEN;
+use partita_generator::healing::Healing;
 use partita_generator::milestone::Milestone;
 use partita_generator::settings::Settings;
 use partita_history::Value;
@@ -265,7 +266,10 @@ impl Plan {
         let milder = with_milder_faults(harshest)
             .find(|&it| it != name && is_allowed(it) && self.may_replace(name, it))?;
         let takes_failpoint = milder != STOP && is_aimed(milder);
-        let keeps = |name: &str| name == Milestone::SETTING || name == Failpoint::SETTING && takes_failpoint;
+        let keeps = |name: &str| {
+            [Milestone::SETTING, Healing::SETTING].contains(&name)
+                || name == Failpoint::SETTING && takes_failpoint
+        };
         Some((milder.into(), failpoints::only(settings, keeps)))
     }
 }

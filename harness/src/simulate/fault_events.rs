@@ -122,8 +122,8 @@ fn effect(fault: &Fault) -> FaultEffect {
     FaultEffect {
         nodes_were: nodes_were.to_owned(),
         cut: cut(fault),
-        intermittent: false,
         clocks: clocks.collect(),
+        ..FaultEffect::default()
     }
 }
 

@@ -92,7 +92,7 @@ fn redis_sentinel_is_linearizable_while_its_master_stays() {
     assert_eq!(output.status.code(), Some(0), "{}", printed(&output));
 }
 
-fn nats_can_be_tested() -> bool {
+pub(crate) fn nats_can_be_tested() -> bool {
     let there = Path::new("/usr/sbin/nats-server").is_file();
     !skip_without("NATS (apt-get install nats-server)", there)
         && !skip_optional("network namespaces", has_netns())

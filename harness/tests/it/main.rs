@@ -8,6 +8,7 @@ mod architecture;
 mod attached;
 mod bed;
 mod bug_reports;
+mod catch_ups;
 mod causes;
 mod challenges;
 mod change_stream;

@@ -1,6 +1,6 @@
 //! What a fault can aim at: the nodes that the last one has hit, the milestones that another has reached, and the nodes' events.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -15,6 +15,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 pub(super) struct Milestones {
     /// By the id of each fault that is followed.
     of_faults: Mutex<BTreeMap<u64, Progress>>,
+    /// The ids of the faults that aimed at a state which has not come.
+    missed: Mutex<BTreeSet<u64>>,
     /// The listeners that wait for the nodes' events.
     listeners: Mutex<Vec<UnboundedSender<(Milestone, usize)>>>,
 }
@@ -69,6 +71,16 @@ impl Cluster {
         let (listener, events) = unbounded_channel();
         self.milestones.listeners.lock().push(listener);
         events
+    }
+
+    /// The state or the moment at which this fault aims will not come any more.
+    #[doc(hidden)]
+    pub fn note_missed_aim(&self, fault: u64) {
+        self.milestones.missed.lock().insert(fault);
+    }
+
+    pub(crate) fn has_missed_aim(&self, fault: u64) -> bool {
+        self.milestones.missed.lock().contains(&fault)
     }
 
     /// Begins to record the milestones of a fault.

@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use partita_generator::healing::Healing;
 use partita_generator::milestone::Milestone;
 use partita_generator::possible_fault::{FROM_START, FUNCTIONS, FaultRole};
 use partita_generator::reaction::Reaction;
@@ -85,7 +86,7 @@ pub(crate) fn named_group(fault: &dyn Fault, settings: &Settings) -> Option<Stri
     name.filter(|_| fault.facts().settings.iter().all(|it| it.name != GROUP))
 }
 
-/// Every fault has these three, since the schedule does the waiting, and the clients make the load.
+/// Every fault has these four, since the schedule does the waiting, and the clients make the load.
 const MILESTONE: Setting = Setting {
     name: Milestone::SETTING,
     summary: "the moment of another fault that it waits for",
@@ -95,6 +96,11 @@ const COUNTS_FROM: Setting = Setting {
     name: FROM_START.0,
     summary: "from when its length counts",
     allowed: Allowed::Word(&["probe", FROM_START.1]),
+};
+const HEALING: Setting = Setting {
+    name: Healing::SETTING,
+    summary: "what the schedule waits for once it is healed",
+    allowed: Allowed::Word(&Healing::NAMES),
 };
 const LOAD: Setting = Setting {
     name: Reaction::SETTING,
@@ -133,7 +139,7 @@ pub fn check(fault: &dyn Fault, settings: &Settings) -> Result<(), String> {
         }
         let Some(setting) = known
             .iter()
-            .chain([&MILESTONE, &COUNTS_FROM, &LOAD])
+            .chain([&MILESTONE, &COUNTS_FROM, &HEALING, &LOAD])
             .find(|setting| setting.name == set)
         else {
             let names: Vec<&str> = known.iter().map(|setting| setting.name).collect();

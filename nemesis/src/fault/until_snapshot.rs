@@ -68,6 +68,9 @@ impl Cut {
                 CatchUp::Otherwise => ("caught up, and was not seen to install a snapshot", false),
                 CatchUp::NotYet => ("was not seen to catch up in time", false),
             };
+            if !has_caught_up {
+                cluster.note_missed_aim(self.id);
+            }
             let again = (tries > 1).then(|| format!(", after it was cut off {tries} times"));
             return Ok((
                 format!("{name} {outcome}{}", again.unwrap_or_default()),

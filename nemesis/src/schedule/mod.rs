@@ -11,7 +11,7 @@ use std::time::Duration;
 use partita_generator::faults::PlannedFault;
 use partita_generator::milestone::Milestone;
 use partita_generator::possible_fault::FaultRole;
-use partita_history::{FaultOutcome, FaultPhase, FaultValue};
+use partita_history::{FaultEffect, FaultOutcome, FaultPhase, FaultValue};
 use tokio::sync::{Mutex, watch};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -282,6 +282,7 @@ impl ScheduledFault {
             return self.skip(began, "the run ended before it began".into());
         }
         let (mut began, clock_read) = (self.now(), Instant::now());
+        let late = Some(waited.elapsed()).filter(|&it| it > LATE);
         let fails_a_call = crate::fault::roles(fault).contains(&FaultRole::FailedCall);
         let usual = fails_a_call.then(|| Failpoint::any_crash_point().to_string());
         let event = Event::of(&self.planned.settings).map(|it| it.to_string());
@@ -300,7 +301,11 @@ impl ScheduledFault {
                 Some(_) => injecting.await,
                 None => {
                     let failpoint = partita_history::printable(failpoint.unwrap_or_default());
-                    return self.skip(began, format!("it waited for `{failpoint}`: the run ended"));
+                    let why = match context.cluster.has_missed_aim(self.planned.id) {
+                        true => "the catch-up was over",
+                        false => "the run ended",
+                    };
+                    return self.skip(began, format!("it waited for `{failpoint}`: {why}"));
                 }
             }
         };
@@ -329,7 +334,10 @@ impl ScheduledFault {
             nodes: injected.nodes.clone(),
             roles: injected.roles.clone(),
             links: injected.links.clone(),
-            effect: (injected.outcome != FaultOutcome::Skipped).then(|| injected.effect.clone()),
+            effect: (injected.outcome != FaultOutcome::Skipped).then(|| FaultEffect {
+                late_ms: late.map(|it| it.as_millis() as u64),
+                ..injected.effect.clone()
+            }),
             evidence: injected.evidence.clone(),
             ..self.value(FaultPhase::Injected, began)
         };
@@ -351,7 +359,13 @@ impl ScheduledFault {
             self.record(FaultValue {
                 phase,
                 outcome,
-                effect: None,
+                effect: context
+                    .cluster
+                    .has_missed_aim(self.planned.id)
+                    .then(|| FaultEffect {
+                        has_missed_aim: true,
+                        ..FaultEffect::default()
+                    }),
                 evidence: healed.evidence,
                 started: began,
                 ..value

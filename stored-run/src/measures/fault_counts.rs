@@ -24,7 +24,7 @@ pub struct FaultTally {
 pub struct FaultEffects {
     /// Seen to be in force.
     pub confirmed: u64,
-    /// Not confirmed.
+    /// Not confirmed, or without the state that they aimed at.
     pub uncertain: u64,
     /// Seen to be healed.
     pub healed: u64,
@@ -33,6 +33,12 @@ pub struct FaultEffects {
 /// Counts faults by name, and converts each tally to the caller's form.
 pub fn count_faults<T: From<FaultTally>>(events: &[FaultEvent]) -> BTreeMap<String, T> {
     let mut tallies: BTreeMap<&str, FaultTally> = BTreeMap::new();
+    let missed = Vec::from_iter(
+        events
+            .iter()
+            .filter(|it| it.value.has_missed_aim())
+            .map(|it| it.value.id),
+    );
     for FaultEvent { f, value, .. } in events
         .iter()
         .filter(|it| it.f != partita_history::AFTER_LOST_MAJORITY)
@@ -43,7 +49,9 @@ pub fn count_faults<T: From<FaultTally>>(events: &[FaultEvent]) -> BTreeMap<Stri
                 tally.planned += 1;
                 continue;
             }
-            (FaultPhase::Injected, Some(FaultOutcome::Confirmed)) => |effects| &mut effects.confirmed,
+            (FaultPhase::Injected, Some(FaultOutcome::Confirmed)) if !missed.contains(&value.id) => {
+                |effects| &mut effects.confirmed
+            }
             (FaultPhase::Injected, _) => |effects| &mut effects.uncertain,
             (FaultPhase::Healed, Some(FaultOutcome::Confirmed)) => |effects| &mut effects.healed,
             (FaultPhase::Healed, _) => continue,

@@ -64,6 +64,16 @@ impl Effort {
         if (injected as f64) < FAULTS_SHARE_MIN * planned as f64 {
             weaknesses.push(format!("{injected} of {planned} planned faults were injected"));
         }
+        let missed = history
+            .faults
+            .iter()
+            .filter(|it| it.value.has_missed_aim())
+            .count() as u64;
+        if missed > 0 && (injected.saturating_sub(missed) as f64) < FAULTS_SHARE_MIN * injected as f64 {
+            weaknesses.push(format!(
+                "{missed} of {injected} faults did not bring about the state that they aimed at"
+            ));
+        }
         Some(Strength {
             weaknesses,
             rate_share,

@@ -66,6 +66,13 @@ pub trait Observer: Send + Sync {
         Box::pin(async { None })
     }
 
+    /// The [contents](Observer::contents) of the nodes that are present, while the clients rest and the other nodes are away. `None` if
+    /// reading them would disturb the load.
+    fn contents_in_load<'a>(&'a self, present: &'a [usize]) -> BoxFuture<'a, Option<Contents>> {
+        let _ = present;
+        Box::pin(async { None })
+    }
+
     /// Checksums of recently applied operations, one per block of consecutive operations; empty if the target has none. Nodes
     /// that applied the same operations report the same sums, so they can be compared under load. An error if the node does not
     /// answer in time.

@@ -29,14 +29,15 @@ const CONSUMERS_MAX: usize = 20;
 /// This many of the largest messages stay below the 64 MiB at which a server drops a slow client.
 const BATCH: u64 = 32;
 /// How long a request may take, and how long an idle consumer stays.
-const PATIENCE: Duration = Duration::from_secs(5);
+pub(super) const PATIENCE: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// `states` is what each server says of its copy.
+/// `states` is what each server says of its copy, and `patience` how long the creation of a consumer may take.
 pub(super) async fn read(
     cluster: &[Node],
     source: Option<IpAddr>,
     states: &[Result<State, String>],
+    patience: Duration,
 ) -> Contents {
     let left_out = states.iter().flatten().map(left_out).max().unwrap_or(0);
     let deadline = Instant::now() + READ_LIMIT;
@@ -50,7 +51,7 @@ pub(super) async fn read(
         else {
             break;
         };
-        match within(PATIENCE, Consumer::create(cluster, at, source, left_out + 1)).await {
+        match within(patience, Consumer::create(cluster, at, source, left_out + 1)).await {
             Ok(mut consumer) if is_missing(&consumer.node) => {
                 if let Ok(state) = states[consumer.node] {
                     let read = until(deadline, consumer.read(state, left_out)).await;

@@ -82,7 +82,22 @@ impl Observer for NatsObserver {
             }
             let ask = async |node| state(&monitoring::ask(&self.http, node).await?);
             let states = join_all(self.cluster.iter().map(ask)).await;
-            Some(replica_messages::read(&self.cluster, self.source, &states).await)
+            Some(
+                replica_messages::read(&self.cluster, self.source, &states, replica_messages::PATIENCE).await,
+            )
+        })
+    }
+
+    fn contents_in_load<'a>(&'a self, present: &'a [usize]) -> BoxFuture<'a, Option<Contents>> {
+        // A consumer may be placed on a server that is away, and nobody answers then.
+        const PATIENCE: Duration = Duration::from_millis(100);
+        Box::pin(async {
+            let ask = async |node: usize| match present.contains(&node) {
+                true => state(&monitoring::ask(&self.http, &self.cluster[node]).await?),
+                false => Err(crate::replica_contents::AWAY.into()),
+            };
+            let states = join_all((0..self.cluster.len()).map(ask)).await;
+            Some(replica_messages::read(&self.cluster, self.source, &states, PATIENCE).await)
         })
     }
 }

@@ -12,7 +12,7 @@ use crate::client_skeleton::{Driver, OpError, from_json, reconnect, to_json, unt
 use crate::{Completion, Reads, Request};
 
 /// Whatever version a znode has.
-const ANY_VERSION: i32 = -1;
+pub(super) const ANY_VERSION: i32 = -1;
 
 pub(super) struct ZooKeeperClient {
     pub(super) at: SocketAddr,

@@ -133,4 +133,8 @@ impl Administrator for Reconfigurer {
             _ => Box::pin(async { Changed::Rejected("the target has no such call".into()) }),
         }
     }
+
+    fn truncate_log(&self, leader: usize) -> BoxFuture<'_, bool> {
+        Box::pin(super::filler::lengthen_log(self.cluster[leader].client))
+    }
 }

@@ -8,20 +8,19 @@ use super::errors;
 use super::jute::{Reader, Writer};
 use super::session::{OpCode, Reply, Session};
 use crate::client_skeleton::until;
-use crate::replica_contents::{READ_LIMIT, STILL_CHANGING, abridged, written};
+use crate::replica_contents::{AWAY, READ_LIMIT, STILL_CHANGING, abridged, written};
 use crate::{Contents, Node, Replica, ReplicaItem};
 
 const CUT_OFF: &str = "a record ends too soon";
 
-pub(super) async fn read(cluster: &[Node]) -> Contents {
+pub(super) async fn read(cluster: &[Node], is_present: impl Fn(usize) -> bool) -> Contents {
     let deadline = Instant::now() + READ_LIMIT;
     // A new session is a transaction, so all are opened before any server is read.
-    let sessions = join_all(
-        cluster
-            .iter()
-            .map(|node| until(deadline, Session::open(node.client))),
-    )
-    .await;
+    let open = async |(node, at): (usize, &Node)| match is_present(node) {
+        true => until(deadline, Session::open(at.client)).await,
+        false => Err(AWAY.into()),
+    };
+    let sessions = join_all(cluster.iter().enumerate().map(open)).await;
     let read = async |session: Result<Session, String>| until(deadline, znodes(session?)).await;
     Contents {
         item: "znode",

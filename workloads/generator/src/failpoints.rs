@@ -32,6 +32,18 @@ pub(crate) const INSTALLING: [&str; 8] = [
     "after fsync 3",
 ];
 
+/// The first steps of any catch-up: a node stores its term or epoch, mostly by a rename, and then the entries. A kill keeps what was not
+/// synced, so only writes and renames lead to different states.
+pub(crate) const CATCHING_UP: [&str; 7] = [
+    "after write",
+    "after write 2",
+    "after write 3",
+    "before write 3",
+    "after write 5",
+    "after rename",
+    "after rename 2",
+];
+
 /// Where a fault strikes. Mostly that is the crash point which the run most wants to visit, and this says what the node is doing.
 #[derive(Clone, Copy)]
 pub(crate) enum Aim<'a> {
@@ -47,6 +59,8 @@ pub(crate) enum Aim<'a> {
     BeforeFsync(u32),
     /// The node stores a snapshot that it gets from the leader, and makes this one of [`INSTALLING`].
     Installing(&'a str),
+    /// The node returns to the others, and makes this one of [`CATCHING_UP`]. The schedule says for how long that counts.
+    CatchingUp(&'a str),
 }
 
 /// Draws one of these rewrites, or plain load.
@@ -68,6 +82,7 @@ impl Aim<'_> {
             // For the same reason, and as the situation is soon over.
             Aim::InSituation => "at any new crash point within 1s".to_owned(),
             Aim::Installing(call) => format!("{call} within {REWRITE_SECONDS}s"),
+            Aim::CatchingUp(call) => call.to_owned(),
             Aim::BeforeFsync(number) => format!("before fsync {number} of file 1 within 1s"),
         };
         Settings::from_iter([(SETTING, Value::Text(text))])

@@ -8,6 +8,8 @@ use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
 use serde::{Deserialize, Serialize};
 
+use crate::healing::Healing;
+use crate::milestone::Milestone;
 use crate::settings::Settings;
 use crate::{Random, random};
 
@@ -116,6 +118,14 @@ pub struct PlannedFault {
     /// The values that are set, instead of being drawn from its seed.
     #[serde(default, skip_serializing_if = "Settings::is_empty")]
     pub settings: Settings,
+}
+
+impl PlannedFault {
+    /// Whether it waits for another fault, or makes its schedule wait for a catch-up. Its load then goes on until the schedule is done.
+    pub fn waits_for_state(&self) -> bool {
+        Milestone::awaited(&self.settings).is_some_and(|it| !it.is_event())
+            || Healing::of(&self.settings).is_some()
+    }
 }
 
 /// A fault in force during these milliseconds, with a random seed.

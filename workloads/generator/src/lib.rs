@@ -17,6 +17,7 @@ pub mod failpoints;
 pub mod faults;
 pub mod flip_flop;
 pub mod guided_faults;
+pub mod healing;
 pub mod hunt;
 pub mod milestone;
 pub mod operations;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use partita_history::ordered_map::{REOPEN, RESTART};
-use partita_history::{FaultPhase, Outcome, counted, object};
+use partita_history::{FaultPhase, Outcome, clock, counted, object};
 use partita_stored_run::CheckOutcome::{self, Skipped};
 use partita_stored_run::Outcomes;
 
@@ -53,6 +53,35 @@ pub(super) fn repeated_additions(run: &Case<'_>) -> Option<CheckOutcome> {
         Skipped(format!(
             "whether {} took effect only once, since one of unknown outcome had the same amount",
             counted(hidden, "addition")
+        ))
+    })
+}
+
+/// A fault of a written schedule has waited for another, so the schedule was not the one that its author meant.
+pub(super) fn times(
+    &Case {
+        evidence, history, ..
+    }: &Case<'_>,
+) -> Option<CheckOutcome> {
+    let late = history.faults.iter().filter_map(|it| {
+        let planned = evidence
+            .expected
+            .faults
+            .required
+            .iter()
+            .find(|planned| planned.id == it.value.id)?;
+        let late_ms = it.value.effect.as_ref()?.late_ms?;
+        let [at, late] = [planned.at_ms, late_ms].map(|it| clock(it * 1_000_000, 1));
+        Some(format!(
+            "the `{}:{}` planned at {at} waited {late} for an earlier fault",
+            planned.fault, planned.shape
+        ))
+    });
+    let late = Vec::from_iter(late);
+    (!late.is_empty()).then(|| {
+        Skipped(format!(
+            "the times of the schedule, since {}",
+            late.join(", and ")
         ))
     })
 }

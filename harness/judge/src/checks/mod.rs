@@ -92,6 +92,7 @@ const CHECKS: &[(CheckKind, Check)] = &[
     (CheckKind::Faults, fallbacks::faults),
     (CheckKind::Faults, unconfirmed_healing::check),
     (CheckKind::Snapshots, fallbacks::snapshots),
+    (CheckKind::Times, fallbacks::times),
     (CheckKind::Breakpoints, |run| {
         run.evidence
             .nodes

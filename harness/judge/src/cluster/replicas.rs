@@ -64,7 +64,9 @@ pub(super) fn check(record: &NodeRecord, history: &History) -> (Option<CheckOutc
                 other => other,
             },
         );
-    let (by_contents, item) = by_contents(record, &trail).unzip();
+    let (by_contents, item) = after_catch_up(record, &trail)
+        .or_else(|| by_contents(record, &trail))
+        .unzip();
     let outcome = replica_agreement::together(in_load.map(Invalid).or(in_the_end), by_contents);
     let outcome = match outcome {
         Some(Held(held)) if header.may_have_atomic_checksums => {
@@ -150,6 +152,24 @@ fn by_contents(record: &NodeRecord, trail: &ReplicaTrail) -> Option<(CheckOutcom
     })
 }
 
+/// The first difference that was seen after a catch-up. A later snapshot may have hidden it from the final comparison.
+fn after_catch_up(record: &NodeRecord, trail: &ReplicaTrail) -> Option<(CheckOutcome, Option<Divergence>)> {
+    let (names, mut look, mut seen) = (&record.header.nodes, Look::default(), 0);
+    for node in names {
+        let (time, item, replica) = record.of_node(node).find_map(|it| match &it.event {
+            Event::DifferingContents { item, replica } => Some((it.time, item, replica)),
+            _ => None,
+        })?;
+        (seen, look.item) = (time, item.clone());
+        look.replicas.push(replica.clone());
+    }
+    let Invalid(difference) = replica_agreement::compare_contents(names, &look) else {
+        return None;
+    };
+    let item = replica_agreement::differing_item(names, &look, trail, seen);
+    Some((Invalid(format!("after a catch-up, {difference}")), item))
+}
+
 /// The contents of all nodes, with the time by which they were read.
 fn look(record: &NodeRecord, number: usize) -> Option<(Look, u64)> {
     let (mut look, mut seen) = (Look::default(), None);
@@ -209,6 +229,25 @@ mod tests {
         let told = check(&record, &History::default()).0.unwrap().told();
         let sums = "position 5: n1, n3 with the checksum a against n2 with the checksum b.";
         assert!(told.contains(sums), "{told}");
+    }
+
+    #[test]
+    fn contents_that_differed_after_a_catch_up_convict_although_they_agree_in_the_end() {
+        let contents = |content: &str| Event::DifferingContents {
+            item: "row".into(),
+            replica: Ok(Replica {
+                position: 5,
+                items: vec![ReplicaItem {
+                    content: content.into(),
+                    ..ReplicaItem::default()
+                }],
+            }),
+        };
+        let agreed = ["c"; 3].map(|it| Event::LastChecksum(Ok(checksum(9, it))));
+        assert_eq!(
+            verdict(false, vec![["a", "a", "b"].map(contents), agreed]),
+            Verdict::Invalid
+        );
     }
 
     #[test]

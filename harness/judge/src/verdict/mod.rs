@@ -130,6 +130,9 @@ fn reason_for_pass(summary: &Summary) -> String {
         .map(|(name, count)| format!("{} {name}", count.took))
         .collect();
     let faults = match summary.faults.values().map(|count| count.took).sum() {
+        0 if summary.faults.values().any(|count| count.uncertain > 0) => {
+            "without a fault that was seen to take effect".to_owned()
+        }
         0 => "without faults".to_owned(),
         all => format!(
             "with {} injected ({})",

@@ -71,7 +71,7 @@ impl Worker {
                 begin => tokio::time::sleep_until(begin).await,
             },
         }
-        if self.clients.calls.is_some() {
+        if *self.clients.is_resting.borrow() {
             drop(self.clients.is_resting.subscribe().wait_for(|&it| !it).await);
         }
     }

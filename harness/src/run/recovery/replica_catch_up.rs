@@ -10,7 +10,7 @@ use partita_stored_run::node_record::Event;
 use partita_stored_run::{CheckOutcome, EndReason};
 use partita_target::ByGroup;
 use partita_targets::Contents;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use super::patience;
 use crate::judge::cluster::members;
@@ -33,6 +33,9 @@ const GRACE: Duration = Duration::from_secs(3);
 const SAME_POSITION_LIMIT: Duration = Duration::from_secs(10);
 /// Between the two looks that must both find contents to differ.
 const SECOND_LOOK: Duration = Duration::from_secs(1);
+/// During the load: how long the last writes get to reach all nodes, and how long it may take to read them.
+const SETTLING: Duration = Duration::from_millis(30);
+const LOOK_IN_LOAD: Duration = Duration::from_secs(2);
 
 /// Asks for checksums during the load. `followed` is set once all nodes give one: only then can one be demanded at the end. The
 /// asking goes on if they are atomic, or if nothing else shows since when a replica is behind, or since when those of a definition differ.
@@ -309,6 +312,57 @@ async fn record_checksums(live: &LiveCluster, deadline: Instant) -> Option<()> {
             return Some(());
         }
         sleep(PERIOD).await;
+    }
+}
+
+/// Compares the replicas of these nodes in the middle of the load. For their contents the clients rest, so that all reach one position.
+pub(crate) async fn compare_in_load(run: &RunContext<'_>, live: &LiveCluster, nodes: &[usize]) {
+    if run.target.facts().has_atomic_checksums {
+        live.status.checksums(&live.recorder).await;
+        return;
+    }
+    let differing = async || {
+        let read = timeout(LOOK_IN_LOAD, live.status.observer.contents_in_load(nodes)).await;
+        let Contents { item, replicas, .. } = read.ok()??;
+        let look = Look {
+            item: item.into(),
+            replicas,
+            left_out: 0,
+        };
+        matches!(
+            replica_agreement::compare_contents(&run.plan.nodes, &look),
+            CheckOutcome::Invalid(_)
+        )
+        .then_some(look)
+    };
+    let _rest = Rest::of(live);
+    sleep(SETTLING).await;
+    if differing().await.is_some() {
+        sleep(SECOND_LOOK).await;
+        if let Some(Look { item, replicas, .. }) = differing().await {
+            let event = |replica| Event::DifferingContents {
+                item: item.clone(),
+                replica,
+            };
+            live.recorder
+                .each_node(&run.plan.nodes, replicas.into_iter().map(event));
+        }
+    }
+}
+
+/// The clients begin no operation until this is dropped, as it also is when the load ends early.
+struct Rest<'a>(&'a LiveCluster);
+
+impl Rest<'_> {
+    fn of(live: &LiveCluster) -> Rest<'_> {
+        live.clients.is_resting.send_replace(true);
+        Rest(live)
+    }
+}
+
+impl Drop for Rest<'_> {
+    fn drop(&mut self) {
+        self.0.clients.is_resting.send_replace(false);
     }
 }
 

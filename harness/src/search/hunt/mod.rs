@@ -19,6 +19,7 @@
 mod adoption;
 pub(crate) mod budget;
 mod capacity;
+mod catch_ups;
 mod choices;
 pub(crate) mod coverage;
 pub(crate) mod crash_point_coverage;

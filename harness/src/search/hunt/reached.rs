@@ -26,6 +26,9 @@ pub(crate) struct Reached {
     restarts_after_vote: Option<u64>,
     truncations: Option<u64>,
     snapshots_installed: Option<u64>,
+    catch_ups: Option<u64>,
+    /// The faults that hit a node while it caught up.
+    faults_in_catch_ups: Option<u64>,
     /// Removals and additions.
     member_changes: u64,
     /// The times that all nodes were down at once.
@@ -61,7 +64,17 @@ impl Reached {
         let later_terms = terms.map(|it| it.saturating_sub(1)).sum();
         let seen = Reached::of_events(record);
         let elections = leadership.map(|it| it.changes.max(later_terms) as u64);
+        let isolates = |name: &str| {
+            fault::find_with(plan.target.facts().faults, name).is_some_and(|it| it.facts().isolates)
+        };
+        let has_positions = (record.entries.iter())
+            .any(|it| matches!(&it.event, Event::Status(it) if it.leader.is_some() && it.applied > 0));
+        let (catch_ups, faults_in_catch_ups) = has_positions
+            .then(|| super::catch_ups::count(&run.history.faults, record, isolates))
+            .unzip();
         let mut reached = Reached {
+            catch_ups,
+            faults_in_catch_ups,
             elections: traced.elections.max(elections),
             contested_elections: traced.contested_elections.max(seen.contested_elections),
             truncations: traced.truncations.max(seen.truncations),
@@ -128,6 +141,8 @@ impl Reached {
             (&mut self.restarts_after_vote, other.restarts_after_vote),
             (&mut self.truncations, other.truncations),
             (&mut self.snapshots_installed, other.snapshots_installed),
+            (&mut self.catch_ups, other.catch_ups),
+            (&mut self.faults_in_catch_ups, other.faults_in_catch_ups),
         ] {
             *own = own.iter().copied().chain(other).reduce(|a, b| a + b);
         }
@@ -222,7 +237,20 @@ impl Reached {
             ),
         };
         let logs = facts.event_logs;
+        let no_positions = || told(facts.definition.is_none(), "[status] applied and leader");
         let of_events = [
+            row(
+                self.catch_ups,
+                ["catch-up", "catch-ups"],
+                "partition",
+                no_positions(),
+            ),
+            row(
+                self.faults_in_catch_ups,
+                ["fault in a catch-up", "faults in catch-ups"],
+                "kill",
+                no_positions(),
+            ),
             row(
                 self.contested_elections,
                 ["contested election", "contested elections"],

@@ -19,11 +19,19 @@ pub(super) fn of(plan: &Plan, run: &Run) -> Spent {
         if !(is_used && event.value.outcome == Some(FaultOutcome::Skipped)) {
             spent.faults.push((event.f.clone(), took));
         }
+        let Some((entry, planned)) = plan.planned().find(|(_, it)| it.id == event.value.id) else {
+            continue;
+        };
+        if took && entry.shape_facts(&planned.shape).awaits_snapshot {
+            let has_missed = faults
+                .iter()
+                .any(|it| it.value.id == planned.id && it.value.has_missed_aim());
+            spent
+                .faults
+                .push((format!("{}:{}", planned.fault, planned.shape), !has_missed));
+        }
         // A cut takes effect on an unused link too, so only a fault that needs a connection tells whether there is one.
-        if let Some((entry, planned)) = plan.planned().find(|(_, it)| it.id == event.value.id)
-            && entry.facts().needs_connections
-            && fault::grudge(entry, &planned.shape, &plan.nodes).is_some()
-        {
+        if entry.facts().needs_connections && fault::grudge(entry, &planned.shape, &plan.nodes).is_some() {
             spent.links.push((planned.shape.clone(), is_used));
         }
     }

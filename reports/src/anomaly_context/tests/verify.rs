@@ -80,8 +80,8 @@ pub(super) fn run_of(model: &str, calls: Vec<Call>, faults: &[Drawn]) -> Run {
         let effect = FaultEffect {
             nodes_were: nodes_were.into(),
             cut: cut.clone(),
-            intermittent: false,
             clocks,
+            ..FaultEffect::default()
         };
         let mut injected = event(FaultPhase::Injected, it.injected, Some(effect));
         let mut healed = event(FaultPhase::Healed, it.healed, None);

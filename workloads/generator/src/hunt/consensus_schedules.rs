@@ -148,21 +148,32 @@ fn at(milestone: Milestone, aim: Option<Aim<'_>>) -> Settings {
         .collect()
 }
 
-/// The fault, with its shape, that keeps a follower away until it needs a snapshot.
-fn until_snapshot(space: &SearchSpace) -> Option<(&String, &str)> {
-    let mut kinds = space.faults().iter();
-    kinds.find_map(|kind| Some((&kind.name, kind.shape(|shape| shape.awaits_snapshot)?)))
+/// The faults, each with its shape, that keep a follower away until it needs a snapshot. Those that break connections come first, since
+/// a system may buffer for a stalled one all that the follower misses.
+fn snapshot_cuts(space: &SearchSpace) -> Vec<(&String, &str)> {
+    let mut kinds = Vec::from_iter(space.faults());
+    kinds.sort_by_key(|it| it.is(FaultRole::PlainAbsence));
+    let shaped = kinds
+        .into_iter()
+        .filter_map(|kind| Some((&kind.name, kind.shape(|shape| shape.awaits_snapshot)?)));
+    shaped.collect()
+}
+
+/// They take turns, until the hunt has learnt that one [never leads to a snapshot](super::waste).
+fn until_snapshot<'s>(space: &'s SearchSpace, turn: &Turn) -> Option<(&'s String, &'s str)> {
+    let cuts = snapshot_cuts(space);
+    cuts.get((turn.number / 2) as usize % cuts.len().max(1)).copied()
 }
 
 /// Only a system that tells of snapshots, or can be made to rewrite its files, is known to drop old entries.
 pub(super) fn has_snapshots(space: &SearchSpace) -> bool {
-    (space.sees_snapshots || space.has(FaultRole::Rewrite)) && until_snapshot(space).is_some()
+    (space.sees_snapshots || space.has(FaultRole::Rewrite)) && !snapshot_cuts(space).is_empty()
 }
 
 /// One follower after another installs a snapshot, and is struck during that or just after it.
 pub(super) fn snapshots(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
     use Strike::{Elect, Restart, RestartAll, Rewrite};
-    let (fault, shape) = until_snapshot(space)?;
+    let (fault, shape) = until_snapshot(space, turn)?;
     let mut run = RunEnd {
         rng,
         space,
@@ -214,7 +225,7 @@ pub(super) fn members(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Opt
         space.clusters.last()?
     };
     let fault = *with_role(kinds, FaultRole::Rejoin).choose(rng)?;
-    let lag = until_snapshot(space).filter(|_| !keeps_log && *nodes > 3 && has_snapshots(space));
+    let lag = until_snapshot(space, turn).filter(|_| !keeps_log && *nodes > 3 && has_snapshots(space));
     let mut run = RunEnd {
         rng,
         space,

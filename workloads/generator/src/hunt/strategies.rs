@@ -12,10 +12,11 @@ use super::turns::{Share, Turn};
 use super::waste::RARER;
 use super::{application_schedules as application, churn_schedules as churn, disk_schedules as disk};
 use super::{
-    consensus_schedules as consensus, crash_schedule, cut_offs, fixed_first_schedule, laggard, late_messages,
-    lingering_leader, long_faults, minority_faults, procedures, reactive, role_changes, run_length,
+    consensus_schedules as consensus, crash_schedule, cut_offs, fixed_first_schedule, late_messages,
+    lingering_leader, long_faults, minority_faults, procedures, reactive, relay, role_changes, run_length,
     test_cases, turns,
 };
+use crate::faults::PlannedFault;
 use crate::milestone::Milestone;
 use crate::possible_fault::FaultRole;
 use crate::{Random, random};
@@ -143,13 +144,13 @@ const STRATEGIES: &[Strategy] = {
                 in_turns(&[role_changes::draw, consensus::members], rng, space, turn)
             },
         },
-        // ZooKeeper serves a node from a log on disk that has a hole, where it had itself got a snapshot.
+        // ZooKeeper stores a new epoch before the writes that it is sent, and serves others from a log that has a hole.
         Strategy {
-            name: "laggard",
-            needs: laggard::is_possible,
-            weight: Seconds(&[(Cluster, 3), (RandomFaults, 1)]),
+            name: "relay",
+            needs: relay::is_possible,
+            weight: Seconds(&[(Cluster, 60), (RandomFaults, 1)]),
             opens: false,
-            schedule: laggard::draw,
+            schedule: relay::draw,
         },
         // A random kill hardly ever falls between two particular calls to the disk, as `unlinks-log` needs.
         Strategy {
@@ -367,17 +368,14 @@ pub fn next(
             return None;
         }
         let load_ms = schedule.time_limit_ms.unwrap_or(space.load_ms);
-        let mut awaited = schedule
-            .faults
-            .iter()
-            .filter_map(|it| Milestone::awaited(&it.settings));
-        // Until it was timed, nothing says how long the system takes to reach them.
-        let is_open_ended = !strategies.has_timed(strategy.name) && awaited.any(|it| !it.is_event());
-        let times = if is_open_ended { Milestone::LOAD_TIMES } else { 1 };
+        // Until it was timed, nothing says how long the system takes to reach the states that it waits for.
+        let is_open_ended =
+            !strategies.has_timed(strategy.name) && schedule.faults.iter().any(PlannedFault::waits_for_state);
+        let waits_ms = u64::from(is_open_ended) * (Milestone::LOAD_TIMES - 1) * load_ms;
         let charge = Charge {
             strategy: strategy.name,
             load_ms,
-            expected_ms: strategies.expected_ms(strategy.name, times * load_ms),
+            expected_ms: strategies.expected_ms(strategy.name, load_ms) + waits_ms,
         };
         (charge.expected_ms <= left_ms).then_some((schedule, charge))
     })?;

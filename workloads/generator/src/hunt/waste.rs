@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::search_space::{SearchSpace, Variable};
 use super::strategy_schedule::StrategySchedule;
+use crate::possible_fault::PossibleFault;
 
 /// What wastes time is drawn so many times less often.
 pub(super) const RARER: u32 = 4;
@@ -40,7 +41,8 @@ struct Tries {
 /// What one run adds to the [`Effort`].
 #[derive(Clone, Debug, Default)]
 pub struct Spent {
-    /// For each injection, its fault and whether it took effect.
+    /// For each injection, its fault and whether it took effect. One that aims at a state also counts as `FAULT:SHAPE`, with whether
+    /// that state came.
     pub faults: Vec<(String, bool)>,
     /// For each injection that looked for connections, the shape that names its link and whether that may be in use.
     pub links: Vec<(String, bool)>,
@@ -51,7 +53,7 @@ pub struct Spent {
 /// What a hunt has learnt to draw less often.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Waste {
-    /// The faults that never took effect.
+    /// The faults that never took effect, and those shapes of faults that never reached their aim.
     pub faults: BTreeSet<String>,
     /// The links that never had a connection, such as `db>worker`.
     pub links: BTreeSet<String>,
@@ -120,6 +122,9 @@ impl Waste {
             // A run without any fault would waste still more.
             if kinds.iter().any(|it| !self.faults.contains(&it.name)) {
                 kinds.retain(|it| !self.faults.contains(&it.name));
+            }
+            for PossibleFault { name, shapes, .. } in kinds {
+                shapes.retain(|it| !self.faults.contains(&format!("{name}:{}", it.name)));
             }
         }
         for fault in [&mut left.failed_call, &mut left.strict_crash] {

@@ -53,7 +53,7 @@ fn ended(corpus: &Corpus) -> HuntSummary<'_> {
         directory: Path::new("runs/a hunt"),
         never_took: vec!["pause"],
         unused: Default::default(),
-        untried: vec!["laggard"],
+        untried: vec!["relay"],
         gaps: corpus.gaps.clone(),
         session: Session::default(),
         groups: Listing {

@@ -1,7 +1,8 @@
-//! Carries out the faults of a plan: at the times in the plan, at the pace of the system, as [`fault_timing`] decides, or at
-//! the nodes' [events](at_events).
+//! Carries out the faults of a plan: at the times in the plan, at the pace of the system, as [`fault_timing`] decides, at
+//! the nodes' [events](at_events), or between their [catch-ups](catch_ups).
 
 mod at_events;
+mod catch_ups;
 mod fault_timing;
 mod timetable;
 mod visited_crash_points;
@@ -66,6 +67,8 @@ enum Mode {
     Timed(Timetable, mpsc::UnboundedReceiver<Change>),
     /// A guided run in real time, where the guide follows the events of servers.
     AtEvents(Box<AtEvents>),
+    /// The times in the plan hold, on a clock that stands still while nodes catch up. Each fault gets a task.
+    BetweenCatchUps,
 }
 
 type Injection = (usize, FaultValue);
@@ -83,6 +86,7 @@ impl<'a> FaultDriver<'a> {
             _ if plan.nemesis_flip_flop => Mode::InTurn,
             Some(guided) => Mode::Timed(Timetable::new(&plan.faults), guided),
             None if plan.guided.is_some() => Mode::AtEvents(Box::new(AtEvents::new(plan, live))),
+            None if plan.waits_for_catch_ups() => Mode::BetweenCatchUps,
             None if plan.is_paced => Mode::Paced(Box::new(pacer(plan))),
             None => Mode::AsPlanned,
         };
@@ -99,7 +103,7 @@ impl<'a> FaultDriver<'a> {
         match driver.mode {
             Mode::AsPlanned => driver.spawn(0, driver.nemesis.clone(), plan.faults.clone()),
             Mode::InTurn => driver.spawn_in_turn(),
-            Mode::Paced(_) | Mode::Timed(..) | Mode::AtEvents(_) => {}
+            Mode::Paced(_) | Mode::Timed(..) | Mode::AtEvents(_) | Mode::BetweenCatchUps => {}
         }
         driver
     }
@@ -109,7 +113,7 @@ impl<'a> FaultDriver<'a> {
         match self.mode {
             Mode::AsPlanned | Mode::InTurn => {
                 let (start, plan) = (self.live.recorder.moment(0), self.run.plan);
-                if plan.has_milestones() {
+                if plan.waits_for_states() {
                     let done = async {
                         while let Some(ended) = self.tasks.join_next().await {
                             self.join(ended);
@@ -128,6 +132,14 @@ impl<'a> FaultDriver<'a> {
             }
             Mode::Timed(..) => self.inject_when_due().await,
             Mode::AtEvents(_) => self.inject_at_events().await,
+            Mode::BetweenCatchUps => {
+                let (start, plan) = (self.live.recorder.moment(0), self.run.plan);
+                let end = start + Duration::from_millis(plan.longest_ms());
+                let _ = tokio::time::timeout_at(end, self.inject_between_catch_ups()).await;
+                self.stops.values().for_each(|it| _ = it.send_replace(true));
+                tokio::time::sleep(AFTER_MILESTONES).await;
+                tokio::time::sleep_until(start + plan.time_limit()).await;
+            }
         }
     }
 
@@ -209,7 +221,7 @@ impl<'a> FaultDriver<'a> {
                 carried_out.name_faults();
                 true
             }
-            Mode::AsPlanned | Mode::InTurn | Mode::Timed(..) => false,
+            Mode::AsPlanned | Mode::InTurn | Mode::Timed(..) | Mode::BetweenCatchUps => false,
         };
         let mut search = self.live.faults.cluster.crash_points().clone();
         // There, the same file is the first each time.

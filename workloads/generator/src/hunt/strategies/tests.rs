@@ -68,6 +68,18 @@ fn with_test_cases() -> SearchSpace {
     }
 }
 
+/// The same as [`of_five`], for a system that serves with any majority.
+pub(crate) fn with_majorities() -> SearchSpace {
+    SearchSpace {
+        liveness: Some(Liveness {
+            limit_ms: 3_000,
+            is_promised: false,
+            has_leader: true,
+        }),
+        ..of_five()
+    }
+}
+
 /// Three or five nodes, whose faults can be guided.
 pub(crate) fn of_five() -> SearchSpace {
     let mut space = with_holds();
@@ -147,14 +159,14 @@ fn each_kind_of_hunt_soon_has_all_its_strategies() {
         ),
         (
             of_five(),
-            "common-bugs late-messages members members snapshots laggard crash-points random late-messages members",
+            "common-bugs late-messages members members snapshots crash-points random late-messages members",
         ),
         (
             SearchSpace {
                 checks_invariants: true,
                 ..of_five()
             },
-            "common-bugs late-messages members reactive members snapshots laggard crash-points random",
+            "common-bugs late-messages members reactive members snapshots crash-points random",
         ),
     ] {
         let expected = Vec::from_iter(expected.split(' '));
@@ -179,6 +191,7 @@ fn every_strategy_is_drawn_and_its_faults_fit_into_its_run() {
             with_damage(),
             with_test_cases(),
             of_five(),
+            with_majorities(),
             with_procedure("restore"),
             with_procedure("lost-disk"),
             application(),

@@ -1,0 +1,253 @@
+//! The relay: only a bare majority is ever present, and at each step one node returns while another leaves.
+//!
+//! Most bugs of replication lie in a catch-up, and a leader that stays repairs the damage before anybody sees it. So the relay strikes the
+//! node that catches up, and then takes away all that it can have learnt from. Its disk must decide the next election, and it serves nodes
+//! that are older than itself. Each step waits for its [catch-up](Healing).
+
+use rand::RngExt;
+use rand::seq::{IndexedRandom, SliceRandom};
+
+use super::disk_schedules::{crashes, has_crash_points};
+use super::fault_timing::first_ms;
+use super::search_space::{Schedule, SearchSpace};
+use super::turns::Turn;
+use crate::Random;
+use crate::failpoints::{Aim, CATCHING_UP};
+use crate::faults::{PlannedFault, numbered, planned};
+use crate::healing::Healing;
+use crate::possible_fault::{FaultRole, PossibleFault};
+
+const STEPS: usize = 18;
+/// How long the cluster serves between a catch-up and the next step. The absent nodes miss these writes.
+const SERVICE_MS: u64 = 300;
+/// One step in so many is long. Its absent nodes then need a snapshot, and the retries of their peers run out.
+const LONG_ONE_IN: u32 = 6;
+const LONG_ELECTIONS: u64 = 3;
+const LONG_MS_MIN: u64 = 3_000;
+/// After one long step in so many, the leader is made to drop its log. That may take thousands of writes.
+const TRUNCATION_ONE_IN: u32 = 3;
+/// A struck node is back as soon as its source has left.
+const STRUCK_MS: u64 = 10;
+/// After a strike, only one step in so many has another. A node that is never left to catch up decides nothing.
+const SECOND_STRIKE_ONE_IN: u32 = 4;
+/// One node in so many leaves by a restart. That costs far more than a cut.
+const RESTART_ONE_IN: u32 = 5;
+/// A client of an absent node gives up after an election, or after this time if that is longer.
+const TIMEOUT_MS_MIN: u64 = 500;
+
+/// The faults that may take a named node away.
+fn ways(space: &SearchSpace, fits: impl Fn(&PossibleFault) -> bool) -> Vec<&PossibleFault> {
+    let ways = space
+        .faults()
+        .iter()
+        .filter(|it| fits(it) && space.may_aim(&it.name));
+    ways.collect()
+}
+
+fn is_cut(fault: &PossibleFault) -> bool {
+    fault.is(FaultRole::Cut)
+}
+
+fn is_restart(fault: &PossibleFault) -> bool {
+    fault.is(FaultRole::CleanRestart) || fault.crash_rank > 0 && fault.is(FaultRole::PlainAbsence)
+}
+
+/// Between two steps no majority is present, which the system has to survive.
+pub(super) fn is_possible(space: &SearchSpace) -> bool {
+    let mut restarts = space.faults().iter().filter(|it| is_restart(it));
+    space.may_guide
+        && space.has_leader()
+        && space.liveness.is_some()
+        && space.clusters.first().is_some_and(|it| it.0 >= 3)
+        && restarts.all(|it| space.aimed.contains(&it.name) || it.shape(|shape| shape.hits_all).is_some())
+        && !ways(space, |it| is_cut(it) || is_restart(it)).is_empty()
+}
+
+/// A node that is away.
+struct Absence<'s> {
+    node: &'s str,
+    way: &'s PossibleFault,
+    since_ms: u64,
+}
+
+/// The faults of a run, while they are drawn.
+struct Relay<'s> {
+    rng: &'s mut Random,
+    cuts: Vec<&'s PossibleFault>,
+    restarts: Vec<&'s PossibleFault>,
+    now_ms: u64,
+    present: Vec<&'s str>,
+    away: Vec<Absence<'s>>,
+    faults: Vec<PlannedFault>,
+}
+
+impl<'s> Relay<'s> {
+    fn take_away(&mut self, node: &'s str) -> Option<Absence<'s>> {
+        let restarts = self.cuts.is_empty() || self.rng.random_ratio(1, RESTART_ONE_IN);
+        let restart = self.restarts.choose(self.rng).filter(|_| restarts);
+        // A peer notices a reset connection at once, and buffers nothing for it.
+        let cut = self
+            .cuts
+            .choose_weighted(self.rng, |it| if it.is(FaultRole::PlainAbsence) { 1 } else { 3 });
+        self.present.retain(|it| *it != node);
+        Some(Absence {
+            node,
+            way: restart.or(cut.ok())?,
+            since_ms: self.now_ms,
+        })
+    }
+
+    fn bring_back(&mut self, absence: &Absence<'s>, healing: Healing) {
+        let fault = planned(
+            self.rng,
+            &absence.way.name,
+            absence.node,
+            absence.since_ms..self.now_ms,
+        );
+        self.faults.push(PlannedFault {
+            settings: healing.settings(),
+            ..fault
+        });
+        self.present.push(absence.node);
+    }
+
+    /// Strikes a node at one of the first calls to its disk from now on.
+    fn strike(&mut self, node: &str, ways: &[&PossibleFault]) -> Option<()> {
+        let (way, call) = (ways.choose(self.rng)?, CATCHING_UP.choose(self.rng)?);
+        let fault = planned(self.rng, &way.name, node, self.now_ms..self.now_ms + STRUCK_MS);
+        self.faults.push(PlannedFault {
+            settings: Aim::CatchingUp(call).settings(),
+            ..fault
+        });
+        Some(())
+    }
+}
+
+pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
+    // Only among five is there a node that has missed more than the one that serves it.
+    let sizes = [space.clusters.first()?.0, space.clusters.last()?.0];
+    let nodes = sizes[(turn.number % 2) as usize];
+    let (cuts, restarts) = (ways(space, is_cut), ways(space, is_restart));
+    let crashes = crashes(space, space.faults());
+    let strikes = (crashes.iter().filter(|it| space.may_aim(&it.name)))
+        .chain(restarts.iter().chain(cuts.last()).copied());
+    let strikes = Vec::from_iter(strikes.filter(|_| has_crash_points(space)));
+    let mut relay = Relay {
+        rng,
+        cuts,
+        restarts,
+        now_ms: first_ms(space.load_ms),
+        present: Vec::from_iter(space.names.get(..nodes)?.iter().map(String::as_str)),
+        away: Vec::new(),
+        faults: Vec::new(),
+    };
+    relay.present.shuffle(relay.rng);
+    while relay.away.len() < (nodes - 1) / 2 {
+        let absence = relay.take_away(relay.present[0])?;
+        relay.away.push(absence);
+    }
+    // The first cut may depose the leader, and nothing waits for the election.
+    relay.now_ms += turn.election_ms + SERVICE_MS;
+    let (mut newest, mut was_struck, mut healing) = (relay.present[0], false, Healing::CaughtUp);
+    for _ in 0..STEPS {
+        let mut others = Vec::from_iter(relay.present.iter().copied().filter(|it| *it != newest));
+        others.shuffle(relay.rng);
+        relay.away.shuffle(relay.rng);
+        // If all others leave, the newest node is the only one that has the latest writes.
+        let count = if was_struck || relay.rng.random() {
+            relay.away.len()
+        } else {
+            1
+        };
+        let returning = Vec::from_iter(relay.away.drain(..count));
+        for node in others.into_iter().take(count) {
+            let absence = relay.take_away(node)?;
+            relay.away.push(absence);
+        }
+        returning.iter().for_each(|it| relay.bring_back(it, healing));
+        // The first calls of a node that restarts are no catch-up.
+        let victim = returning.iter().find(|it| is_cut(it.way));
+        newest = victim.or(returning.first())?.node;
+        was_struck = victim.is_some()
+            && (!was_struck || relay.rng.random_ratio(1, SECOND_STRIKE_ONE_IN))
+            && relay.strike(newest, &strikes).is_some();
+        let is_long = !was_struck && relay.rng.random_ratio(1, LONG_ONE_IN);
+        relay.now_ms += match (was_struck, is_long) {
+            (true, _) => STRUCK_MS,
+            (_, true) => LONG_MS_MIN.max(LONG_ELECTIONS * turn.election_ms),
+            _ => SERVICE_MS,
+        };
+        healing = match is_long && relay.rng.random_ratio(1, TRUNCATION_ONE_IN) {
+            true => Healing::BySnapshot,
+            false => Healing::CaughtUp,
+        };
+    }
+    for absence in std::mem::take(&mut relay.away) {
+        relay.bring_back(&absence, healing);
+    }
+    // After a short lag a node gets entries, and after a long one a snapshot.
+    let (concurrency, usual) = space.usual_load()?;
+    let rates = [space.lowest_rate(), space.idle_rate(), None];
+    Some(Schedule {
+        nodes,
+        concurrency,
+        rate: rates[turn.number as usize % rates.len()].unwrap_or(usual),
+        // The load may take a multiple of this, and most of that is spent in catch-ups.
+        time_limit_ms: Some(relay.now_ms.max(space.load_ms)),
+        operation_timeout_ms: Some(turn.election_ms.max(TIMEOUT_MS_MIN)),
+        faults: numbered(relay.faults),
+        ..turn.random.clone()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+    use crate::failpoints::SETTING;
+    use crate::hunt::strategies::tests::{with_majorities, with_strategy};
+
+    fn away_at(schedule: &Schedule, ms: u64) -> BTreeSet<&str> {
+        let absences = schedule
+            .faults
+            .iter()
+            .filter(|it| Healing::of(&it.settings).is_some());
+        let in_force = absences.filter(|it| (it.at_ms..it.at_ms + it.for_ms).contains(&ms));
+        in_force.map(|it| it.shape.as_str()).collect()
+    }
+
+    #[test]
+    fn a_bare_majority_is_present_and_a_struck_node_next_meets_only_nodes_that_were_away() {
+        let schedules = Vec::from_iter(with_strategy(&with_majorities(), "relay"));
+        assert_eq!(
+            BTreeSet::from_iter(schedules.iter().map(|it| it.nodes)),
+            [3, 5].into()
+        );
+        let mut strikes = 0;
+        for schedule in &schedules {
+            for fault in &schedule.faults {
+                let away = away_at(schedule, fault.at_ms);
+                assert_eq!(away.len(), (schedule.nodes - 1) / 2, "{schedule:?}");
+                if fault.settings.text(SETTING).is_some() {
+                    let (victim, next) = (
+                        fault.shape.as_str(),
+                        away_at(schedule, fault.at_ms + fault.for_ms),
+                    );
+                    assert!(away_at(schedule, fault.at_ms - 1).contains(victim) && !away.contains(victim));
+                    assert!(next.is_disjoint(&away) && !next.contains(victim), "{schedule:?}");
+                    strikes += 1;
+                }
+            }
+        }
+        assert!(strikes > 4 * schedules.len());
+    }
+
+    #[test]
+    fn a_system_that_must_keep_its_majority_gets_no_relay() {
+        let mut space = with_majorities();
+        let kill = space.clusters[0].1.iter_mut().find(|it| it.name == "kill");
+        kill.unwrap().shapes.retain(|it| !it.hits_all);
+        assert!(!is_possible(&space));
+    }
+}
