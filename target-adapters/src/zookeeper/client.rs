@@ -115,16 +115,7 @@ impl ZooKeeperClient {
 
     /// Makes a znode; false if there is one.
     async fn create(&mut self, path: &str, value: &Value, deadline: Instant) -> Result<bool, OpError> {
-        const ALL_PERMISSIONS: i32 = 31;
-        const PERSISTENT: i32 = 0;
-        let record = Writer::default()
-            .bytes(path.as_bytes())
-            .bytes(to_json(value).as_bytes())
-            .int(1) // one who may
-            .int(ALL_PERMISSIONS)
-            .bytes(b"world")
-            .bytes(b"anyone")
-            .int(PERSISTENT);
+        let record = creation(path, to_json(value).as_bytes());
         let answer = self.ask(OpCode::Create, record, deadline).await?;
         match answer.error {
             0 => Ok(true),
@@ -148,6 +139,20 @@ impl ZooKeeperClient {
         self.session = Some(session);
         Ok(answer)
     }
+}
+
+/// The record of a request for a persistent znode that is open to all.
+pub(super) fn creation(path: &str, data: &[u8]) -> Writer {
+    const ALL_PERMISSIONS: i32 = 31;
+    const PERSISTENT: i32 = 0;
+    Writer::default()
+        .bytes(path.as_bytes())
+        .bytes(data)
+        .int(1) // one who may
+        .int(ALL_PERMISSIONS)
+        .bytes(b"world")
+        .bytes(b"anyone")
+        .int(PERSISTENT)
 }
 
 /// The error of a request whose outcome the server did not state.

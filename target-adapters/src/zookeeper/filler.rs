@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::client::ANY_VERSION;
+use super::client::{ANY_VERSION, creation};
 use super::jute::Writer;
 use super::session::{OpCode, Session};
 use crate::client_skeleton::within;
@@ -12,15 +12,19 @@ use crate::client_skeleton::within;
 const WRITES: usize = 501;
 /// It sends older ones from its disk while they are smaller than a third of its snapshot (`ZKDatabase.calculateTxnLogSizeLimit`).
 const BYTES: usize = 512;
+/// The root would not do: after a write to it, even the leader logs that its digest is wrong.
+const PATH: &str = "/filler";
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Overwrites the data of the root, which no workload uses. Returns whether all writes succeeded.
+/// Overwrites a znode that no workload uses. Returns whether all writes succeeded.
 pub(super) async fn lengthen_log(at: SocketAddr) -> bool {
     let written = async {
         let mut session = Session::open(at).await?;
+        // It may exist already.
+        session.ask(OpCode::Create, creation(PATH, &[])).await?;
         for _ in 0..WRITES {
             let record = Writer::default()
-                .bytes(b"/")
+                .bytes(PATH.as_bytes())
                 .bytes(&[b'.'; BYTES])
                 .int(ANY_VERSION);
             if session.ask(OpCode::SetData, record).await?.error != 0 {
