@@ -68,7 +68,7 @@ impl LoggedError {
         match &self.sanitizer {
             Some(sanitizer) => format!("{sanitizer} on {node} reports: {name}"),
             None if self.is_alarm => {
-                format!("{node} logged {name}, which means that its state or a peer's is wrong")
+                format!("{node} logged {name}, by which it says that its state or a peer's is wrong")
             }
             None => format!("{node} logged {name}, which the definition forbids"),
         }
