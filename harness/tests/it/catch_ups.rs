@@ -2,6 +2,8 @@
 
 use std::path::Path;
 
+use partita_history::FaultPhase::{Healed, Injected};
+use partita_history::Outcome;
 use serde_json::Value;
 
 use crate::folder::Folder;
@@ -25,11 +27,6 @@ fn passes(schedule: &str, check: impl Fn(&Value) -> Result<(), TooLittle>) {
     });
 }
 
-fn lines(told: &Value, file: &str) -> Vec<Value> {
-    let text = std::fs::read_to_string(Path::new(told["run_dir"].as_str().unwrap()).join(file)).unwrap();
-    text.lines().map(|it| serde_json::from_str(it).unwrap()).collect()
-}
-
 #[test]
 fn the_next_fault_waits_until_a_node_has_caught_up() {
     // When n1 returns, n2 leaves. The pause is due a moment later, long before n1 and n3 can have a leader.
@@ -39,20 +36,23 @@ fn the_next_fault_waits_until_a_node_has_caught_up() {
         { faults = ["pause:n3"], at_ms = 1001, for_ms = 100 },
     ]"#;
     passes(schedule, |told| {
-        let (faults, history) = (lines(told, "faults.jsonl"), lines(told, "history.jsonl"));
-        let started = |fault: &str, phase: &str| {
-            let event = faults
+        let run = partita_stored_run::load(Path::new(told["run_dir"].as_str().unwrap()));
+        let history = run.unwrap().history;
+        let started = |fault: &str, phase| {
+            let event = history
+                .faults
                 .iter()
-                .find(|it| it["f"] == fault && it["value"]["phase"] == phase);
-            event.unwrap()["value"]["started"].as_u64()
+                .find(|it| it.f == fault && it.value.phase == phase);
+            event.unwrap().value.started
         };
         assert!(
-            started("stop", "injected") < started("kill", "healed"),
-            "{faults:?}"
+            started("stop", Injected) < started("kill", Healed),
+            "{:?}",
+            history.faults
         );
-        let waited = started("kill", "healed")..started("pause", "injected");
-        let has_served =
-            (history.iter()).any(|it| it["type"] == "ok" && waited.contains(&it["time"].as_u64()));
+        let waited = started("kill", Healed)..started("pause", Injected);
+        let mut successes = history.operations().filter(|it| it.outcome == Outcome::Ok);
+        let has_served = successes.any(|it| it.completed.is_some_and(|it| waited.contains(&it.time)));
         let missed = || TooLittle::MissedFault(format!("nothing succeeded in {waited:?}"));
         has_served.then_some(()).ok_or_else(missed)
     });
