@@ -208,6 +208,11 @@ fn a_report_of_a_sanitizer_is_a_violation_unless_that_is_switched_off() {
             "n1 logged a line that matches `over.low`",
         ),
         (
+            "sanitizers = false\nalarms = ['over.low']",
+            1,
+            "matches `over.low`, by which it says that its state",
+        ),
+        (
             "forbidden_logs = ['(']",
             254,
             "no regular expression (unclosed group)",

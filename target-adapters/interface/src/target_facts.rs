@@ -143,7 +143,7 @@ pub struct TargetFacts<'a> {
     pub forbidden_logs: &'a [String],
     /// Regular expressions for the lines in which a node says that its own state is wrong. Unlike `forbidden_logs` they are no promise
     /// that a run must test, and they don't count in a run whose faults may make that state wrong.
-    pub alarms: &'static [&'static str],
+    pub alarms: &'a [&'a str],
     /// The variable and the value that give that up, if there are such.
     pub unstable_with: Option<(&'static str, &'static str)>,
     /// Whether its roles are clients of each other, over connections that a fault can hit.

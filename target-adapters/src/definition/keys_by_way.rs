@@ -47,7 +47,7 @@ pub fn keys() -> Vec<Setting> {
             [Obeyed, Obeyed, Refused]: model;
             [Obeyed, Obeyed, Untested]: forbidden_logs;
             [Obeyed, Obeyed, Elsewhere]: concurrency rate operation_timeout time_limit nemesis_interval spread_keys lease overdraft
-                cold_keys sanitizers named_faults value_size workload durability bypass_log atomic_bytes checksums key_size binary_keys;
+                cold_keys sanitizers alarms named_faults value_size workload durability bypass_log atomic_bytes checksums key_size binary_keys;
         ),
         settings!(Status, within("status");
             [Obeyed, Obeyed, Obeyed]: one_leader_a_term fixed_leader monotonic durable_term;

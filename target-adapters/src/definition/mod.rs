@@ -284,6 +284,7 @@ impl Target for DefinedTarget {
         has_stable_leader: self.definition.has_stable_leader,
         ignores_sanitizers: self.definition.ignores_sanitizers,
         forbidden_logs: &self.definition.forbidden_logs,
+        alarms: &self.definition.alarms,
         roles_call_each_other: self.definition.roles_call_each_other,
         has_client_program: !matches!(self.definition.clients, Clients::Calls(_)),
         works_in_background: self.definition.works_in_background,

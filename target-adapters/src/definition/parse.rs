@@ -271,6 +271,9 @@ impl Source<'_> {
                 .iter()
                 .map(|it| self.parse(it, |it| log_pattern(it)))
                 .collect::<Result<_, _>>()?,
+            alarms: (tables.run.alarms.iter())
+                .map(|it| self.parse(it, |it| Ok(&*log_pattern(it)?.leak())))
+                .collect::<Result<_, _>>()?,
             roles_call_each_other: false,
             works_in_background: false,
             url: (tables.cluster.url_scheme.clone()).map(|scheme| Url::plain(scheme.leak())),

@@ -245,6 +245,8 @@ pub(super) struct Run {
     #[serde(default, alias = "forbidden-logs")]
     pub(super) forbidden_logs: Vec<Text>,
     #[serde(default)]
+    pub(super) alarms: Vec<Text>,
+    #[serde(default)]
     pub(super) named_faults: Vec<String>,
     #[serde(alias = "value-size")]
     pub(super) value_size: Option<String>,

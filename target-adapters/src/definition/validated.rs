@@ -58,6 +58,7 @@ pub(super) struct Definition {
     pub(super) has_stable_leader: bool,
     pub(super) ignores_sanitizers: bool,
     pub(super) forbidden_logs: Vec<String>,
+    pub(super) alarms: Vec<&'static str>,
     pub(super) named_faults: Vec<&'static str>,
     pub(super) roles_call_each_other: bool,
     pub(super) works_in_background: bool,
