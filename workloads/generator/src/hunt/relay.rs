@@ -17,7 +17,11 @@ use crate::faults::{PlannedFault, numbered, planned};
 use crate::healing::Healing;
 use crate::possible_fault::{FaultRole, PossibleFault};
 
-const STEPS: usize = 18;
+/// The first relay must fit into a short hunt. Later ones are longer, since a new cluster costs as much as several steps.
+const FIRST_STEPS: u64 = 18;
+const STEPS: u64 = 40;
+/// The time limit for each step. The load may take a multiple of that, and most of it is spent in catch-ups.
+const STEP_MS: u64 = 600;
 /// How long the cluster serves between a catch-up and the next step. The absent nodes miss these writes.
 const SERVICE_MS: u64 = 300;
 /// One step in so many is long. Its absent nodes then need a snapshot, and the retries of their peers run out.
@@ -29,9 +33,9 @@ const TRUNCATION_ONE_IN: u32 = 3;
 /// A struck node is back as soon as its source has left.
 const STRUCK_MS: u64 = 10;
 /// After a strike, only one step in so many has another. A node that is never left to catch up decides nothing.
-const SECOND_STRIKE_ONE_IN: u32 = 4;
+const SECOND_STRIKE_ONE_IN: u32 = 2;
 /// One node in so many leaves by a restart. That costs far more than a cut.
-const RESTART_ONE_IN: u32 = 5;
+const RESTART_ONE_IN: u32 = 8;
 /// A client of an absent node gives up after an election, or after this time if that is longer.
 const TIMEOUT_MS_MIN: u64 = 500;
 
@@ -149,7 +153,8 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
     // The first cut may depose the leader, and nothing waits for the election.
     relay.now_ms += turn.election_ms + SERVICE_MS;
     let (mut newest, mut was_struck, mut healing) = (relay.present[0], false, Healing::CaughtUp);
-    for _ in 0..STEPS {
+    let steps = if turn.number == 0 { FIRST_STEPS } else { STEPS };
+    for _ in 0..steps {
         let mut others = Vec::from_iter(relay.present.iter().copied().filter(|it| *it != newest));
         others.shuffle(relay.rng);
         relay.away.shuffle(relay.rng);
@@ -192,8 +197,7 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         nodes,
         concurrency,
         rate: rates[turn.number as usize % rates.len()].unwrap_or(usual),
-        // The load may take a multiple of this, and most of that is spent in catch-ups.
-        time_limit_ms: Some(relay.now_ms.max(space.load_ms)),
+        time_limit_ms: Some(relay.now_ms.max(steps * STEP_MS)),
         operation_timeout_ms: Some(turn.election_ms.max(TIMEOUT_MS_MIN)),
         faults: numbered(relay.faults),
         ..turn.random.clone()
