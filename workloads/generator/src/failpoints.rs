@@ -34,12 +34,11 @@ pub(crate) const INSTALLING: [&str; 8] = [
 
 /// The first steps of any catch-up: a node stores its term or epoch, mostly by a rename, and then the entries. A kill keeps what was not
 /// synced, so only writes and renames lead to different states.
-pub(crate) const CATCHING_UP: [&str; 7] = [
+pub(crate) const CATCHING_UP: [&str; 6] = [
     "after write",
     "after write 2",
     "after write 3",
     "before write 3",
-    "after write 5",
     "after rename",
     "after rename 2",
 ];

@@ -82,6 +82,8 @@ struct Relay<'s> {
     now_ms: u64,
     present: Vec<&'s str>,
     away: Vec<Absence<'s>>,
+    /// The calls to the disk that are still to be struck, before any has a second turn. A bug may need just one of them.
+    calls: Vec<&'static str>,
     faults: Vec<PlannedFault>,
 }
 
@@ -117,7 +119,13 @@ impl<'s> Relay<'s> {
 
     /// Strikes a node at one of the first calls to its disk from now on.
     fn strike(&mut self, node: &str, ways: &[&PossibleFault]) -> Option<()> {
-        let (way, call) = (ways.choose(self.rng)?, CATCHING_UP.choose(self.rng)?);
+        if self.calls.is_empty() {
+            self.calls.extend(CATCHING_UP);
+            self.calls.shuffle(self.rng);
+        }
+        // Only a crash leaves the disk exactly as it is at that call.
+        let way = ways.choose_weighted(self.rng, |it| if it.crash_rank > 0 { 2 } else { 1 });
+        let (way, call) = (way.ok()?, self.calls.pop()?);
         let fault = planned(self.rng, &way.name, node, self.now_ms..self.now_ms + STRUCK_MS);
         self.faults.push(PlannedFault {
             settings: Aim::CatchingUp(call).settings(),
@@ -143,6 +151,7 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         now_ms: first_ms(space.load_ms),
         present: Vec::from_iter(space.names.get(..nodes)?.iter().map(String::as_str)),
         away: Vec::new(),
+        calls: Vec::new(),
         faults: Vec::new(),
     };
     relay.present.shuffle(relay.rng);
