@@ -302,7 +302,7 @@ impl ScheduledFault {
                 None => {
                     let failpoint = partita_history::printable(failpoint.unwrap_or_default());
                     let why = match context.cluster.has_missed_aim(self.planned.id) {
-                        true => "the catch-up was over",
+                        true => "the schedule went on",
                         false => "the run ended",
                     };
                     return self.skip(began, format!("it waited for `{failpoint}`: {why}"));

@@ -17,9 +17,8 @@ use crate::faults::{PlannedFault, numbered, planned};
 use crate::healing::Healing;
 use crate::possible_fault::{FaultRole, PossibleFault};
 
-/// The first relay must fit into a short hunt. Later ones are longer, since a new cluster costs as much as several steps.
-const FIRST_STEPS: u64 = 18;
-const STEPS: u64 = 40;
+/// A new cluster costs as much as several steps, but a relay must also fit into a short hunt.
+const STEPS: u64 = 24;
 /// The time limit for each step. The load may take a multiple of that, and most of it is spent in catch-ups.
 const STEP_MS: u64 = 600;
 /// How long the cluster serves between a catch-up and the next step. The absent nodes miss these writes.
@@ -162,8 +161,7 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
     // The first cut may depose the leader, and nothing waits for the election.
     relay.now_ms += turn.election_ms + SERVICE_MS;
     let (mut newest, mut was_struck, mut healing) = (relay.present[0], false, Healing::CaughtUp);
-    let steps = if turn.number == 0 { FIRST_STEPS } else { STEPS };
-    for _ in 0..steps {
+    for _ in 0..STEPS {
         let mut others = Vec::from_iter(relay.present.iter().copied().filter(|it| *it != newest));
         others.shuffle(relay.rng);
         relay.away.shuffle(relay.rng);
@@ -206,7 +204,7 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         nodes,
         concurrency,
         rate: rates[turn.number as usize % rates.len()].unwrap_or(usual),
-        time_limit_ms: Some(relay.now_ms.max(steps * STEP_MS)),
+        time_limit_ms: Some(relay.now_ms.max(STEPS * STEP_MS)),
         operation_timeout_ms: Some(turn.election_ms.max(TIMEOUT_MS_MIN)),
         faults: numbered(relay.faults),
         ..turn.random.clone()

@@ -144,11 +144,12 @@ const STRATEGIES: &[Strategy] = {
                 in_turns(&[role_changes::draw, consensus::members], rng, space, turn)
             },
         },
-        // ZooKeeper stores a new epoch before the writes that it is sent, and serves others from a log that has a hole.
+        // ZooKeeper stores a new epoch before the writes that it is sent, and serves others from a log that has a hole. About two thirds
+        // of the known bugs that the other strategies miss lie in a catch-up, and so this has two thirds of the time.
         Strategy {
             name: "relay",
             needs: relay::is_possible,
-            weight: Seconds(&[(Cluster, 60), (RandomFaults, 1)]),
+            weight: Seconds(&[(Cluster, 120), (RandomFaults, 1)]),
             opens: false,
             schedule: relay::draw,
         },

@@ -85,20 +85,22 @@ impl FaultDriver<'_> {
                 sleep(ARMING).await;
             }
             let mut returning = Vec::new();
+            self.follow(&mut in_force);
             for position in ending {
-                let nodes = in_force
-                    .remove(&position)
-                    .filter(|_| healing(&position).is_some());
-                returning.extend(nodes.unwrap_or_default());
-                self.carry_out(Due::Heal(position));
+                match in_force.remove(&position) {
+                    Some(nodes) => {
+                        returning.extend(nodes.into_iter().filter(|_| healing(&position).is_some()));
+                        self.carry_out(Due::Heal(position));
+                    }
+                    None => self.call_off(position),
+                }
             }
             if returning.is_empty() {
                 continue;
             }
             let catch_up = self.catch_up(&returning, &strikes, &mut in_force).await;
             for &position in strikes.iter().filter(|it| !in_force.contains_key(it)) {
-                self.live.faults.cluster.note_missed_aim(faults[position].id);
-                self.carry_out(Due::Heal(position));
+                self.call_off(position);
             }
             timed_out = match catch_up {
                 CatchUp::Done => 0,
@@ -112,6 +114,13 @@ impl FaultDriver<'_> {
                 replica_catch_up::compare_in_load(self.run, self.live, &self.present(&in_force)).await;
             }
         }
+    }
+
+    /// Ends a fault whose moment has not come.
+    fn call_off(&mut self, position: usize) {
+        let id = self.run.plan.faults[position].id;
+        self.live.faults.cluster.note_missed_aim(id);
+        self.carry_out(Due::Heal(position));
     }
 
     /// Takes note of the faults that were injected, and of those that have ended.
