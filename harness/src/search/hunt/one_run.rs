@@ -126,8 +126,8 @@ pub(super) fn run_job(
             .map_or(0.0, |it| it.starved_share()),
         ..result(plan, &run, &messages)
     };
-    if is_guided {
-        // Its faults are meant to drag elections out.
+    if is_guided || plan.waits_for_catch_ups() {
+        // Its faults are meant to drag elections out, or leave no majority for them.
         result.spent.elections_ms.clear();
     }
     if plan.is_sql() {

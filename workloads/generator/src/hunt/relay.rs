@@ -25,14 +25,14 @@ const STEP_MS: u64 = 600;
 const SERVICE_MS: u64 = 300;
 /// One step in so many is long. Its absent nodes then need a snapshot, and the retries of their peers run out.
 const LONG_ONE_IN: u32 = 6;
-const LONG_ELECTIONS: u64 = 3;
+const LONG_ELECTIONS: u64 = 2;
 const LONG_MS_MIN: u64 = 3_000;
 /// After one long step in so many, the leader is made to drop its log. That may take thousands of writes.
 const TRUNCATION_ONE_IN: u32 = 3;
 /// A struck node is back as soon as its source has left.
 const STRUCK_MS: u64 = 10;
 /// After a strike, only one step in so many has another. A node that is never left to catch up decides nothing.
-const SECOND_STRIKE_ONE_IN: u32 = 2;
+const SECOND_STRIKE_ONE_IN: u32 = 4;
 /// One node in so many leaves by a restart. That costs far more than a cut.
 const RESTART_ONE_IN: u32 = 8;
 /// A client of an absent node gives up after an election, or after this time if that is longer.
