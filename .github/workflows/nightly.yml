@@ -365,7 +365,7 @@ jobs:
           persist-credentials: false
       - name: What the stores, networks and disks need
         run: |
-          ci/debian-packages build-essential etcd-server zookeeper iproute2 iptables python3 python3-pip golang-go
+          ci/debian-packages build-essential etcd-server zookeeper nats-server iproute2 iptables python3 python3-pip golang-go
           sudo systemctl disable --now etcd || true
           sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0 || true
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
