@@ -20,6 +20,21 @@ pub(crate) const ZOOKEEPER: &[&str] = &[
     "Committed proposal cached out of order",
 ];
 
+/// A leader's snapshot may have transactions that it also sends afterwards. The follower applies them again, which does no harm, and
+/// then compares its tree with the digest of an older one.
+pub(crate) fn is_of_replayed_transaction(log: &str) -> bool {
+    let after_last = |text: &str| log.rsplit_once(text)?.1.split_whitespace().next();
+    let snapshot =
+        after_last("Getting a snapshot from leader 0x").and_then(|it| u64::from_str_radix(it, 16).ok());
+    let alarm = log
+        .trim_end()
+        .rsplit_once("Digests are not matching. Value is Zxid. Value:");
+    let transaction = alarm.and_then(|it| it.1.parse::<u64>().ok());
+    transaction
+        .zip(snapshot)
+        .is_some_and(|(transaction, snapshot)| transaction < snapshot)
+}
+
 pub(crate) const NATS: &[&str] = &[
     // `jetstream_cluster.go`, `monitorStream`: a replica is not at the message that a committed entry follows.
     "Error applying (stream )?entries to .*: last sequence mismatch",

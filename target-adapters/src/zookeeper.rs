@@ -50,6 +50,7 @@ impl Target for ZooKeeper {
         summary: "Apache ZooKeeper 3.6 or later (Debian: apt-get install zookeeper; another version: --binary FOLDER or JAR)",
         package: Some("zookeeper"),
         alarms: crate::alarms::ZOOKEEPER,
+        is_false_alarm: crate::alarms::is_of_replayed_transaction,
         objects: &[REGISTER],
         takes_padded_values: true,
         reads_locally: true,

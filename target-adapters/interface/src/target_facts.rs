@@ -144,6 +144,8 @@ pub struct TargetFacts<'a> {
     /// Regular expressions for the lines in which a node says that its own state is wrong. Unlike `forbidden_logs` they are no promise
     /// that a run must test, and they don't count in a run whose faults may make that state wrong.
     pub alarms: &'a [&'a str],
+    /// Tells from the last kilobytes of a log, up to the end of an alarm, that a correct node has raised it.
+    pub is_false_alarm: fn(&str) -> bool,
     /// The variable and the value that give that up, if there are such.
     pub unstable_with: Option<(&'static str, &'static str)>,
     /// Whether its roles are clients of each other, over connections that a fault can hit.
@@ -336,6 +338,7 @@ impl Default for TargetFacts<'_> {
             ignores_sanitizers: false,
             forbidden_logs: &[],
             alarms: &[],
+            is_false_alarm: |_| false,
             procedures: Default::default(),
             named_faults: &[],
             unstable_with: None,

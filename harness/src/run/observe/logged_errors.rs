@@ -49,6 +49,12 @@ pub(crate) fn search(
     let (mut piece, mut offset, mut found) = (Vec::new(), 0, Vec::new());
     let (mut names, mut text) = (BTreeSet::new(), vec![0; REPORT_BYTES]);
     let mut panics = Vec::new();
+    let is_false_alarm = |end: u64| {
+        let mut before = vec![0; REPORT_BYTES.min(end as usize)];
+        let start = end - before.len() as u64;
+        file.read_exact_at(&mut before, start).is_ok()
+            && (facts.is_false_alarm)(&String::from_utf8_lossy(&before))
+    };
     while reader.by_ref().take(PIECE).read_to_end(&mut piece)? > 0 {
         reader.by_ref().take(PIECE).read_until(b'\n', &mut piece)?;
         let line_at = |at| {
@@ -90,7 +96,10 @@ pub(crate) fn search(
             let mut from = pattern.find(&piece).map_or(piece.len(), |it| it.start());
             while from < piece.len() {
                 let line = line_at(from);
-                if pattern.is_match(&piece[line.clone()]) {
+                let is_alarm = facts.alarms.contains(&pattern.as_str());
+                if pattern.is_match(&piece[line.clone()])
+                    && !(is_alarm && is_false_alarm(offset + line.end as u64))
+                {
                     let (at, quote) = (
                         offset + line.start as u64,
                         String::from_utf8_lossy(&piece[line]).trim_end().into(),
@@ -99,7 +108,7 @@ pub(crate) fn search(
                         at,
                         LoggedError {
                             message: printable(pattern.as_str()).into(),
-                            is_alarm: facts.alarms.contains(&pattern.as_str()),
+                            is_alarm,
                             quote,
                             ..LoggedError::default()
                         },
@@ -196,6 +205,24 @@ mod tests {
                 Vec::from_iter(found.iter().map(|it| (it.is_alarm, &*it.quote))),
                 [(true, alarm)]
             );
+        }
+    }
+
+    #[test]
+    fn a_digest_from_before_a_received_snapshot_is_no_alarm() {
+        let facts = partita_targets::find("zookeeper").unwrap().facts();
+        for (zxid, alarms) in [(0x3_0000_0345_u64, 0), (0x3_0000_0347, 1)] {
+            let log = tempfile::NamedTempFile::new().unwrap();
+            let snapshot = "INFO Learner - Getting a snapshot from leader 0x300000346";
+            let alarm =
+                format!("WARN DataTree - Message:Digests are not matching. Value is Zxid. Value:{zxid}");
+            std::fs::write(
+                &log,
+                format!("{snapshot}\n{alarm}\nINFO Learner - Set the current epoch\n"),
+            )
+            .unwrap();
+            let found = search(log.path(), &facts, false, &[], None).unwrap();
+            assert_eq!(found.errors.len(), alarms);
         }
     }
 
