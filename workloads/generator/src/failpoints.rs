@@ -43,6 +43,11 @@ pub(crate) const CATCHING_UP: [&str; 6] = [
     "after rename 2",
 ];
 
+/// Whether a failpoint of a catch-up waits for a rename.
+pub fn is_rename(failpoint: &str) -> bool {
+    failpoint.starts_with("after rename")
+}
+
 /// Where a fault strikes. Mostly that is the crash point which the run most wants to visit, and this says what the node is doing.
 #[derive(Clone, Copy)]
 pub(crate) enum Aim<'a> {

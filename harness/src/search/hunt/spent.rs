@@ -1,6 +1,7 @@
 //! Reads from a run what the search [learns](partita_generator::hunt::waste) from.
 
-use partita_generator::hunt::waste::Spent;
+use partita_generator::failpoints;
+use partita_generator::hunt::waste::{STRIKE_AT_RENAME, Spent};
 use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
 use partita_nemesis::fault;
 use partita_stored_run::Run;
@@ -29,6 +30,10 @@ pub(super) fn of(plan: &Plan, run: &Run) -> Spent {
             spent
                 .faults
                 .push((format!("{}:{}", planned.fault, planned.shape), !has_missed));
+        }
+        let failpoint = planned.settings.text(failpoints::SETTING);
+        if plan.waits_for_catch_ups() && failpoint.is_some_and(failpoints::is_rename) {
+            spent.faults.push((STRIKE_AT_RENAME.into(), took));
         }
         // A cut takes effect on an unused link too, so only a fault that needs a connection tells whether there is one.
         if entry.facts().needs_connections && fault::grudge(entry, &planned.shape, &plan.nodes).is_some() {

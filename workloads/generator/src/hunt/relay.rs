@@ -12,7 +12,7 @@ use super::fault_timing::first_ms;
 use super::search_space::{Schedule, SearchSpace};
 use super::turns::Turn;
 use crate::Random;
-use crate::failpoints::{Aim, CATCHING_UP};
+use crate::failpoints::{Aim, CATCHING_UP, is_rename};
 use crate::faults::{PlannedFault, numbered, planned};
 use crate::healing::Healing;
 use crate::possible_fault::{FaultRole, PossibleFault};
@@ -83,6 +83,7 @@ struct Relay<'s> {
     away: Vec<Absence<'s>>,
     /// The calls to the disk that are still to be struck, before any has a second turn. A bug may need just one of them.
     calls: Vec<&'static str>,
+    lacks_renames: bool,
     faults: Vec<PlannedFault>,
 }
 
@@ -119,7 +120,8 @@ impl<'s> Relay<'s> {
     /// Strikes a node at one of the first calls to its disk from now on.
     fn strike(&mut self, node: &str, ways: &[&PossibleFault]) -> Option<()> {
         if self.calls.is_empty() {
-            self.calls.extend(CATCHING_UP);
+            let is_made = |call: &&str| !(self.lacks_renames && is_rename(call));
+            self.calls.extend(CATCHING_UP.into_iter().filter(is_made));
             self.calls.shuffle(self.rng);
         }
         // Only a crash leaves the disk exactly as it is at that call.
@@ -151,6 +153,7 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         present: Vec::from_iter(space.names.get(..nodes)?.iter().map(String::as_str)),
         away: Vec::new(),
         calls: Vec::new(),
+        lacks_renames: space.lacks_renames,
         faults: Vec::new(),
     };
     relay.present.shuffle(relay.rng);
@@ -197,9 +200,10 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
     for absence in std::mem::take(&mut relay.away) {
         relay.bring_back(&absence, healing);
     }
-    // After a short lag a node gets entries, and after a long one a snapshot.
+    // A few missed writes make a catch-up, and a high rate costs more than the faults. But it leads to snapshots and races.
     let (concurrency, usual) = space.usual_load()?;
-    let rates = [space.lowest_rate(), space.idle_rate(), None];
+    let (low, idle) = (space.lowest_rate(), space.idle_rate());
+    let rates = [low, idle, low, low, None];
     Some(Schedule {
         nodes,
         concurrency,
@@ -252,6 +256,21 @@ mod tests {
             }
         }
         assert!(strikes > 4 * schedules.len());
+    }
+
+    #[test]
+    fn renames_are_struck_unless_the_system_has_shown_none() {
+        for lacks_renames in [false, true] {
+            let space = SearchSpace {
+                lacks_renames,
+                ..with_majorities()
+            };
+            let mut faults = with_strategy(&space, "relay").flat_map(|it| it.faults);
+            assert_eq!(
+                faults.any(|it| it.settings.text(SETTING).is_some_and(is_rename)),
+                !lacks_renames
+            );
+        }
     }
 
     #[test]

@@ -87,6 +87,8 @@ pub struct SearchSpace {
     pub is_waiting_cheap: bool,
     /// Whether the programs of the nodes are known to take no breakpoints.
     pub lacks_breakpoints: bool,
+    /// Whether nodes that catch up were never seen to rename a file.
+    pub lacks_renames: bool,
     /// The nodes of each of the user's own programs, if the focus is on an application.
     pub programs: Vec<Vec<String>>,
     /// The links of that application, and the one to a client program. Those of one dependency are next to each other.

@@ -13,6 +13,8 @@ use crate::possible_fault::PossibleFault;
 pub(super) const RARER: u32 = 4;
 /// After so many tries without a hit, a fault or a link is taken to be useless. A fault that needs a leader misses now and then.
 const TRIES: u64 = 4;
+/// The name under which the strikes count that wait for a rename in a catch-up. Many systems only append to a log then.
+pub const STRIKE_AT_RENAME: &str = "a strike at a rename in a catch-up";
 /// The number of recent elections that are kept.
 const ELECTIONS_MAX: usize = 32;
 
@@ -138,6 +140,7 @@ impl Waste {
             }
         }
         left.lacks_breakpoints |= self.breakpoints;
+        left.lacks_renames |= self.faults.contains(STRIKE_AT_RENAME);
         left
     }
 }

@@ -20,7 +20,7 @@ use crate::run::recovery::replica_catch_up;
 const CATCH_UP_LIMIT: Duration = Duration::from_secs(12);
 /// After so many catch-ups in a row have not ended, the cluster is stuck, and further faults would only hide why.
 const STUCK_AFTER: u32 = 2;
-const POLL_INTERVAL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a fault takes from its start until it waits for its moment.
 const ARMING: Duration = Duration::from_millis(20);
 
@@ -107,7 +107,13 @@ impl FaultDriver<'_> {
                 CatchUp::Prevented => timed_out,
                 CatchUp::TimedOut => timed_out + 1,
             };
-            if timed_out == STUCK_AFTER || self.result.is_err() {
+            // With only a bare majority left, nothing is written while a node is away, so none can fall behind any more.
+            let (alive, all) = (
+                self.present(&InForce::new()).len(),
+                self.live.faults.cluster.len(),
+            );
+            let has_lost_its_spare = alive < all && alive <= all / 2 + 1;
+            if timed_out == STUCK_AFTER || has_lost_its_spare || self.result.is_err() {
                 return;
             }
             if catch_up == CatchUp::Done {

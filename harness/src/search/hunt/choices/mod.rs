@@ -126,6 +126,7 @@ pub(super) fn search_space(plan: &Plan, varied: &BTreeSet<String>) -> anyhow::Re
         variables: open_variables(plan),
         load_ms: plan.time_limit_ms,
         lacks_breakpoints: false,
+        lacks_renames: false,
         is_waiting_cheap,
         programs: own_roles.map(|role| nodes_of(plan, role)).collect(),
         links: links(plan, roles, smallest),
