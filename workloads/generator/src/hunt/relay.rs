@@ -17,6 +17,8 @@ use crate::faults::{PlannedFault, numbered, planned};
 use crate::healing::Healing;
 use crate::possible_fault::{FaultRole, PossibleFault};
 
+/// After so many runs, each call was struck about ten times. The other strategies then need the time more.
+pub(super) const EARLY_RUNS: u64 = 5;
 /// A new cluster costs as much as several steps, but a relay must also fit into a short hunt.
 const STEPS: u64 = 24;
 /// The time limit for each step. The load may take a multiple of that, and most of it is spent in catch-ups.
@@ -221,7 +223,8 @@ mod tests {
 
     use super::*;
     use crate::failpoints::SETTING;
-    use crate::hunt::strategies::tests::{with_majorities, with_strategy};
+    use crate::hunt::random_schedule::EarlierRuns;
+    use crate::hunt::strategies::tests::{runs, with_majorities, with_strategy};
 
     fn away_at(schedule: &Schedule, ms: u64) -> BTreeSet<&str> {
         let absences = schedule
@@ -271,6 +274,18 @@ mod tests {
                 !lacks_renames
             );
         }
+    }
+
+    #[test]
+    fn it_comes_early_and_then_gives_way() {
+        let (earlier, space) = (EarlierRuns::default(), with_majorities());
+        let is_relay =
+            Vec::from_iter(runs(&earlier, &space, 110).map(|it| it.strategy.as_deref() == Some("relay")));
+        let count = |runs: &[bool]| runs.iter().filter(|&&it| it).count();
+        assert!(
+            is_relay[1] && count(&is_relay[..10]) >= 4 && count(&is_relay[10..]) < 35,
+            "{is_relay:?}"
+        );
     }
 
     #[test]

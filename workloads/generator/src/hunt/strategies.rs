@@ -30,6 +30,7 @@ const TEST_CASES: &str = "lives";
 const LIVENESS: &str = "liveness";
 const LATE_MESSAGES: &str = "late-messages";
 const REACTIVE: &str = "reactive";
+const RELAY: &str = "relay";
 const CRASH_POINTS: &str = "crash-points";
 const ERROR_POINTS: &str = "error-points";
 
@@ -145,9 +146,9 @@ const STRATEGIES: &[Strategy] = {
             },
         },
         // ZooKeeper stores a new epoch before the writes that it is sent, and serves others from a log that has a hole. About two thirds
-        // of the known bugs that the other strategies miss lie in a catch-up, and so this has two thirds of the time.
+        // of the known bugs that the other strategies miss lie in a catch-up, and so this has two thirds of the time at first.
         Strategy {
-            name: "relay",
+            name: RELAY,
             needs: relay::is_possible,
             weight: Seconds(&[(Cluster, 120), (RandomFaults, 1)]),
             opens: false,
@@ -293,6 +294,7 @@ fn gives_way(
         LIVENESS => minority_faults::has_tried_all(space, strategies.turns(strategy)),
         // It provokes single wrong steps, such as a second vote, which seldom reach a client.
         REACTIVE => !space.checks_invariants,
+        RELAY => strategies.turns(strategy) >= relay::EARLY_RUNS,
         CRASH_POINTS => earlier.has_visited_all.0,
         ERROR_POINTS => earlier.has_visited_all.1,
         _ => false,
