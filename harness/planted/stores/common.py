@@ -77,6 +77,17 @@ def stop(reason: object) -> None:
     os._exit(1)
 
 
+class StopAtError:
+    """Ends the store at a failed call. It belongs inside the lock, or another thread would write behind a torn record."""
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, _kind: object, error: object, _trace: object) -> None:
+        if isinstance(error, OSError):
+            stop(error)
+
+
 def spawn(work: Callable[..., None], *arguments: object) -> None:
     Thread(target=work, args=arguments, daemon=True).start()
 
@@ -111,10 +122,7 @@ def serve(address: str, answer: Callable[[list[str], bytes], tuple[int, bytes]])
             try:
                 while True:
                     (_, path, _), body = receive(stream)
-                    try:
-                        status, body = answer(path.split("/")[1:], body)
-                    except OSError as error:
-                        stop(error)
+                    status, body = answer(path.split("/")[1:], body)
                     send(connection, f"HTTP/1.1 {status} -", body)
             except OSError:
                 return

@@ -11,7 +11,7 @@ import os
 import sys
 from threading import Lock
 
-from common import Record, lines, parse, read, serve, sync, write
+from common import Record, StopAtError, lines, parse, read, serve, sync, write
 
 BUG, ADDRESS, DIRECTORY = sys.argv[1:]
 RECORDS_PER_FLUSH = 30
@@ -149,7 +149,7 @@ class Store:
 
 
 def answer(path: list[str], body: bytes) -> tuple[int, bytes]:
-    with lock:
+    with lock, StopAtError():
         match path:
             case ["append", key]:
                 store.append(key, body.decode())
