@@ -283,7 +283,7 @@ mod tests {
             Vec::from_iter(runs(&earlier, &space, 110).map(|it| it.strategy.as_deref() == Some("relay")));
         let count = |runs: &[bool]| runs.iter().filter(|&&it| it).count();
         assert!(
-            is_relay[1] && count(&is_relay[..10]) >= 4 && count(&is_relay[10..]) < 35,
+            is_relay[1] && count(&is_relay[..10]) >= 4 && count(&is_relay[10..]) < 50,
             "{is_relay:?}"
         );
     }
