@@ -17,7 +17,7 @@ import zlib
 from threading import Condition
 
 import common
-from common import Record, StopAtError, lines, parse, read, seal, spawn, stop, sync, unseal, write
+from common import Record, lines, parse, read, seal, spawn, stop, sync, unseal, write
 
 BUG, NAME, ADDRESS, DIRECTORY, *PEERS = sys.argv[1:]
 PRIMARY = "n1"
@@ -163,7 +163,7 @@ def take_records(after: int, records: list[Record]) -> None:
         is_next = bool(records) and after == node.position()
     if is_next:
         report_progress(after)
-        with lock, StopAtError():
+        with lock, common.StopAtError():
             # Mistake: the position is not checked again once the lock is back. It takes a thread that stands still while it
             # prints, until the primary has given up on it and sent the records again.
             if after == node.position() or BUG == "checks-then-appends":
@@ -178,7 +178,7 @@ def take_records(after: int, records: list[Record]) -> None:
 def answer(path: list[str], body: bytes) -> tuple[int, bytes]:
     if path[0] == "records":
         take_records(int(path[1]), parse(body))
-    with lock, StopAtError():
+    with lock, common.StopAtError():
         match path:
             case ["append" | "read", _] if NAME != PRIMARY:
                 return 421, b"not the primary"
