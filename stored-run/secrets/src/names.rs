@@ -161,7 +161,9 @@ pub(crate) fn assigned(name: &[u8], after: &[u8]) -> Option<(usize, usize)> {
         return Some((at, line(rest)));
     }
     if let Some(found) = quoted(rest, at) {
-        return Some(found);
+        // A sentence may tell its reader to "pass `--option`".
+        let is_advice = sign.is_none() && name[0] != b'-' && rest.starts_with(b"`--");
+        return (!is_advice).then_some(found);
     }
     if sign.is_none() && (at == 0 || closed) || after.starts_with(b"::") {
         return None;

@@ -178,6 +178,13 @@ fn what_a_system_prints_under_a_telling_name_is_a_secret() {
 }
 
 #[test]
+fn an_option_that_a_stored_sentence_advises_is_no_secret() {
+    let stored = r#"{"note": "To make that a violation, pass `--max-outage 3s`"}"#;
+    assert_eq!(find::in_stored(stored).secrets, []);
+    assert_ne!(find::in_text("pass `Made 1;Up`"), []);
+}
+
+#[test]
 fn stored_files_give_the_values_of_their_variables() {
     for text in [
         "variables = ['api_token=Made 1;Up']",
