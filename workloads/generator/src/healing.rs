@@ -24,10 +24,7 @@ impl Healing {
         all.find(|&it| settings.text(Healing::SETTING) == Some(Healing::NAMES[it as usize]))
     }
 
-    pub(crate) fn settings(self) -> Settings {
-        Settings::from_iter([(
-            Healing::SETTING,
-            Value::Text(Healing::NAMES[self as usize].into()),
-        )])
+    pub(crate) fn value(self) -> Value {
+        Value::Text(Healing::NAMES[self as usize].into())
     }
 }

@@ -2,7 +2,8 @@
 //!
 //! Most bugs of replication lie in a catch-up, and a leader that stays repairs the damage before anybody sees it. So the relay strikes the
 //! node that catches up, and then takes away all that it can have learnt from. Its disk must decide the next election, and it serves nodes
-//! that are older than itself. Each step waits for its [catch-up](Healing).
+//! that are older than itself. In other steps the source stays, and has to resume a catch-up that was broken off. Each step waits for its
+//! [catch-up](Healing).
 
 use rand::RngExt;
 use rand::seq::{IndexedRandom, SliceRandom};
@@ -33,8 +34,8 @@ const LONG_MS_MIN: u64 = 3_000;
 const TRUNCATION_ONE_IN: u32 = 3;
 /// A struck node is back as soon as its source has left.
 const STRUCK_MS: u64 = 10;
-/// After a strike, only one step in so many has another. A node that is never left to catch up decides nothing.
-const SECOND_STRIKE_ONE_IN: u32 = 4;
+/// After a step whose source has left, the next source leaves only one time in so many. A node that is never left to catch up decides nothing.
+const SECOND_DESERTION_ONE_IN: u32 = 4;
 /// One node in so many leaves by a restart. That costs far more than a cut.
 const RESTART_ONE_IN: u32 = 8;
 /// A client of an absent node gives up after an election, or after this time if that is longer.
@@ -83,8 +84,9 @@ struct Relay<'s> {
     now_ms: u64,
     present: Vec<&'s str>,
     away: Vec<Absence<'s>>,
-    /// The calls to the disk that are still to be struck, before any has a second turn. A bug may need just one of them.
-    calls: Vec<&'static str>,
+    /// The calls to the disk that are still to be struck, before any has a second turn. A bug may need just one of them. The first list is
+    /// for steps whose source leaves, and the second for the others.
+    calls: [Vec<&'static str>; 2],
     lacks_renames: bool,
     faults: Vec<PlannedFault>,
 }
@@ -113,27 +115,33 @@ impl<'s> Relay<'s> {
             absence.since_ms..self.now_ms,
         );
         self.faults.push(PlannedFault {
-            settings: healing.settings(),
+            settings: [(Healing::SETTING, healing.value())].into_iter().collect(),
             ..fault
         });
         self.present.push(absence.node);
     }
 
-    /// Strikes a node at one of the first calls to its disk from now on.
-    fn strike(&mut self, node: &str, ways: &[&PossibleFault]) -> Option<()> {
-        if self.calls.is_empty() {
+    /// Strikes a node at one of the first calls to its disk from now on. With `healing`, the schedule waits for the rest of its catch-up.
+    fn strike(&mut self, node: &str, ways: &[&PossibleFault], healing: Option<Healing>) -> Option<()> {
+        let calls = &mut self.calls[usize::from(healing.is_some())];
+        if calls.is_empty() {
             let is_made = |call: &&str| !(self.lacks_renames && is_rename(call));
-            self.calls.extend(CATCHING_UP.into_iter().filter(is_made));
-            self.calls.shuffle(self.rng);
+            calls.extend(CATCHING_UP.into_iter().filter(is_made));
+            calls.shuffle(self.rng);
         }
-        // Only a crash leaves the disk exactly as it is at that call.
-        let way = ways.choose_weighted(self.rng, |it| if it.crash_rank > 0 { 2 } else { 1 });
-        let (way, call) = (way.ok()?, self.calls.pop()?);
-        let fault = planned(self.rng, &way.name, node, self.now_ms..self.now_ms + STRUCK_MS);
-        self.faults.push(PlannedFault {
-            settings: Aim::CatchingUp(call).settings(),
-            ..fault
+        // Only a crash leaves the disk exactly as it is at that call, and only a cut keeps what the node has in memory.
+        let way = ways.choose_weighted(self.rng, |it| match healing {
+            None if it.crash_rank > 0 => 2,
+            Some(_) if is_cut(it) => RESTART_ONE_IN - 1,
+            _ => 1,
         });
+        let (way, call) = (way.ok()?, calls.pop()?);
+        let fault = planned(self.rng, &way.name, node, self.now_ms..self.now_ms + STRUCK_MS);
+        let mut settings = Aim::CatchingUp(call).settings();
+        if let Some(healing) = healing {
+            settings.set(Healing::SETTING, healing.value());
+        }
+        self.faults.push(PlannedFault { settings, ..fault });
         Some(())
     }
 }
@@ -147,6 +155,8 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
     let strikes = (crashes.iter().filter(|it| space.may_aim(&it.name)))
         .chain(restarts.iter().chain(cuts.last()).copied());
     let strikes = Vec::from_iter(strikes.filter(|_| has_crash_points(space)));
+    // A source that stays repairs whatever a crash has damaged.
+    let interruptions = Vec::from_iter(strikes.iter().copied().filter(|it| it.crash_rank == 0));
     let mut relay = Relay {
         rng,
         cuts,
@@ -154,7 +164,7 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         now_ms: first_ms(space.load_ms),
         present: Vec::from_iter(space.names.get(..nodes)?.iter().map(String::as_str)),
         away: Vec::new(),
-        calls: Vec::new(),
+        calls: Default::default(),
         lacks_renames: space.lacks_renames,
         faults: Vec::new(),
     };
@@ -165,13 +175,13 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
     }
     // The first cut may depose the leader, and nothing waits for the election.
     relay.now_ms += turn.election_ms + SERVICE_MS;
-    let (mut newest, mut was_struck, mut healing) = (relay.present[0], false, Healing::CaughtUp);
+    let (mut newest, mut is_deserted, mut healing) = (relay.present[0], false, Healing::CaughtUp);
     for _ in 0..STEPS {
         let mut others = Vec::from_iter(relay.present.iter().copied().filter(|it| *it != newest));
         others.shuffle(relay.rng);
         relay.away.shuffle(relay.rng);
         // If all others leave, the newest node is the only one that has the latest writes.
-        let count = if was_struck || relay.rng.random() {
+        let count = if is_deserted || relay.rng.random() {
             relay.away.len()
         } else {
             1
@@ -185,11 +195,14 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         // The first calls of a node that restarts are no catch-up.
         let victim = returning.iter().find(|it| is_cut(it.way));
         newest = victim.or(returning.first())?.node;
-        was_struck = victim.is_some()
-            && (!was_struck || relay.rng.random_ratio(1, SECOND_STRIKE_ONE_IN))
-            && relay.strike(newest, &strikes).is_some();
-        let is_long = !was_struck && relay.rng.random_ratio(1, LONG_ONE_IN);
-        relay.now_ms += match (was_struck, is_long) {
+        is_deserted = victim.is_some()
+            && (!is_deserted || relay.rng.random_ratio(1, SECOND_DESERTION_ONE_IN))
+            && relay.strike(newest, &strikes, None).is_some();
+        if victim.is_some() && !is_deserted {
+            relay.strike(newest, &interruptions, Some(Healing::CaughtUp));
+        }
+        let is_long = !is_deserted && relay.rng.random_ratio(1, LONG_ONE_IN);
+        relay.now_ms += match (is_deserted, is_long) {
             (true, _) => STRUCK_MS,
             (_, true) => LONG_MS_MIN.max(LONG_ELECTIONS * turn.election_ms),
             _ => SERVICE_MS,
@@ -230,19 +243,19 @@ mod tests {
         let absences = schedule
             .faults
             .iter()
-            .filter(|it| Healing::of(&it.settings).is_some());
+            .filter(|it| it.settings.text(SETTING).is_none());
         let in_force = absences.filter(|it| (it.at_ms..it.at_ms + it.for_ms).contains(&ms));
         in_force.map(|it| it.shape.as_str()).collect()
     }
 
     #[test]
-    fn a_bare_majority_is_present_and_a_struck_node_next_meets_only_nodes_that_were_away() {
+    fn a_bare_majority_is_present_and_a_struck_node_resumes_or_next_meets_only_nodes_that_were_away() {
         let schedules = Vec::from_iter(with_strategy(&with_majorities(), "relay"));
         assert_eq!(
             BTreeSet::from_iter(schedules.iter().map(|it| it.nodes)),
             [3, 5].into()
         );
-        let mut strikes = 0;
+        let (mut deserted, mut resumed) = (0, 0);
         for schedule in &schedules {
             for fault in &schedule.faults {
                 let away = away_at(schedule, fault.at_ms);
@@ -253,12 +266,17 @@ mod tests {
                         away_at(schedule, fault.at_ms + fault.for_ms),
                     );
                     assert!(away_at(schedule, fault.at_ms - 1).contains(victim) && !away.contains(victim));
-                    assert!(next.is_disjoint(&away) && !next.contains(victim), "{schedule:?}");
-                    strikes += 1;
+                    if Healing::of(&fault.settings).is_some() {
+                        assert!(next == away && fault.fault != "kill", "{schedule:?}");
+                        resumed += 1;
+                    } else {
+                        assert!(next.is_disjoint(&away) && !next.contains(victim), "{schedule:?}");
+                        deserted += 1;
+                    }
                 }
             }
         }
-        assert!(strikes > 4 * schedules.len());
+        assert!(deserted.min(resumed) > 4 * schedules.len());
     }
 
     #[test]
