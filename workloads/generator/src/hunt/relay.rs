@@ -18,8 +18,9 @@ use crate::faults::{PlannedFault, numbered, planned};
 use crate::healing::Healing;
 use crate::possible_fault::{FaultRole, PossibleFault};
 
-/// After so many runs, each call was struck about ten times. The other strategies then need the time more.
-pub(super) const EARLY_RUNS: u64 = 5;
+/// After so much time of its own, each call was struck about ten times. The other strategies then need the time more. A number of runs
+/// would not do, as a violation may end a relay at its first step.
+pub(super) const EARLY_MS: u64 = 300_000;
 /// A new cluster costs as much as several steps, but a relay must also fit into a short hunt.
 const STEPS: u64 = 24;
 /// The time limit for each step. The load may take a multiple of that, and most of it is spent in catch-ups.
@@ -237,7 +238,9 @@ mod tests {
     use super::*;
     use crate::failpoints::SETTING;
     use crate::hunt::random_schedule::EarlierRuns;
-    use crate::hunt::strategies::tests::{runs, with_majorities, with_strategy};
+    use crate::hunt::strategies::next;
+    use crate::hunt::strategies::tests::{with_majorities, with_strategy};
+    use crate::hunt::strategy_schedule::{Lasted, StrategySchedule};
 
     fn away_at(schedule: &Schedule, ms: u64) -> BTreeSet<&str> {
         let absences = schedule
@@ -297,11 +300,16 @@ mod tests {
     #[test]
     fn it_comes_early_and_then_gives_way() {
         let (earlier, space) = (EarlierRuns::default(), with_majorities());
-        let is_relay =
-            Vec::from_iter(runs(&earlier, &space, 110).map(|it| it.strategy.as_deref() == Some("relay")));
+        let mut strategies = StrategySchedule::default();
+        // Each run takes as long as a tenth of the relay's early time.
+        let is_relay = Vec::from_iter((0..130).map(|number| {
+            let (_, charge) = next(&mut strategies, &earlier, &space, (1, number), u64::MAX).unwrap();
+            strategies.settle(charge, Some((EARLY_MS / 10, Lasted::UntilViolation)));
+            charge.strategy == "relay"
+        }));
         let count = |runs: &[bool]| runs.iter().filter(|&&it| it).count();
         assert!(
-            is_relay[1] && count(&is_relay[..10]) >= 4 && count(&is_relay[10..]) < 50,
+            is_relay[1] && count(&is_relay[..20]) >= 9 && count(&is_relay[30..]) < 50,
             "{is_relay:?}"
         );
     }

@@ -294,7 +294,7 @@ fn gives_way(
         LIVENESS => minority_faults::has_tried_all(space, strategies.turns(strategy)),
         // It provokes single wrong steps, such as a second vote, which seldom reach a client.
         REACTIVE => !space.checks_invariants,
-        RELAY => strategies.turns(strategy) >= relay::EARLY_RUNS,
+        RELAY => strategies.ms(strategy) >= relay::EARLY_MS,
         CRASH_POINTS => earlier.has_visited_all.0,
         ERROR_POINTS => earlier.has_visited_all.1,
         _ => false,

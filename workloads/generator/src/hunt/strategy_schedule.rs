@@ -74,6 +74,11 @@ impl StrategySchedule {
         self.0.get(strategy).map_or(0, |it| it.turns)
     }
 
+    /// The real time of this strategy's runs that have ended.
+    pub(super) fn ms(&self, strategy: &str) -> u64 {
+        self.0.get(strategy).map_or(0, |it| it.ms)
+    }
+
     /// A new strategy begins halfway, as in the method of Sainte-Laguë. So the heavier ones come first.
     fn owed_ms(&self, strategy: &str, usual_ms: u64) -> u64 {
         let owed = self.0.get(strategy).and_then(|it| it.owed_ms);
