@@ -150,6 +150,8 @@ impl Target for Nats {
         administers: &[Capability::Members, Capability::Leadership, Capability::EmptyDisks],
         named_faults: &["lost-disk"],
         denials: &[NO_STREAM],
+        // Each follower draws a timeout of 4 to 9 s (`raft.go`).
+        slow_election_ms: Some(6_000),
         alarms: crate::alarms::NATS,
         // The names of the stream's Raft groups begin with `S-`.
         event_logs: EventLogs {

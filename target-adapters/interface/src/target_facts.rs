@@ -56,6 +56,8 @@ pub struct TargetFacts<'a> {
     pub isolations: &'static [&'static str],
     /// The default number of nodes.
     pub usual_nodes: usize,
+    /// How many milliseconds an election takes, if that is longer than a hunt's first faults last. The hunt would never see one end.
+    pub slow_election_ms: Option<u64>,
     /// The roles of its nodes, in the order of the nodes; none if all nodes are alike. Faults can be aimed at a role.
     pub roles: &'static [Role],
     /// Whether a single node keeps all the promises of a cluster. Hunts then try that, too.
@@ -299,6 +301,7 @@ impl Default for TargetFacts<'_> {
             reads_locally: false,
             isolations: &[],
             usual_nodes: DEFAULT_NODES,
+            slow_election_ms: None,
             roles: &[],
             works_alone: false,
             run_defaults: RunDefaults::default(),

@@ -411,6 +411,10 @@ impl Hunt {
             }),
             hunt_ms: may_shorten
                 .then_some(((self.session.work_before.seconds + budget.as_secs_f64()) * 1e3) as u64),
+            election_ms: corpus
+                .effort
+                .election_ms()
+                .max(self.plan.target.facts().slow_election_ms),
             ..corpus.into()
         };
         let strategies = &mut self.dir.corpus.effort.strategies;

@@ -11,6 +11,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use super::disk_schedules::{crashes, has_crash_points};
 use super::fault_timing::first_ms;
 use super::search_space::{Schedule, SearchSpace};
+use super::strategies::SLOW_ELECTION_MS;
 use super::turns::Turn;
 use crate::Random;
 use crate::failpoints::{Aim, CATCHING_UP, is_rename};
@@ -37,10 +38,13 @@ const TRUNCATION_ONE_IN: u32 = 3;
 const STRUCK_MS: u64 = 10;
 /// After a step whose source has left, the next source leaves only one time in so many. A node that is never left to catch up decides nothing.
 const SECOND_DESERTION_ONE_IN: u32 = 4;
+/// A slow election costs as much as several catch-ups or restarts, and so many steps after each keep the leader.
+const SAME_LEADER_STEPS: u64 = 5;
 /// One node in so many leaves by a restart. That costs far more than a cut.
 const RESTART_ONE_IN: u32 = 8;
-/// A client of an absent node gives up after an election, or after this time if that is longer.
+/// A client gives up after an election, within these bounds. A step can't end while all clients wait for a leader that has left.
 const TIMEOUT_MS_MIN: u64 = 500;
+const TIMEOUT_MS_MAX: u64 = 2_000;
 
 /// The faults that may take a named node away.
 fn ways(space: &SearchSpace, fits: impl Fn(&PossibleFault) -> bool) -> Vec<&PossibleFault> {
@@ -89,12 +93,19 @@ struct Relay<'s> {
     /// for steps whose source leaves, and the second for the others.
     calls: [Vec<&'static str>; 2],
     lacks_renames: bool,
+    has_slow_elections: bool,
     faults: Vec<PlannedFault>,
 }
 
 impl<'s> Relay<'s> {
-    fn take_away(&mut self, node: &'s str) -> Option<Absence<'s>> {
-        let restarts = self.cuts.is_empty() || self.rng.random_ratio(1, RESTART_ONE_IN);
+    /// A node that is cut off for a whole election begins one of its own, and deposes the leader at its return. So where elections are slow,
+    /// one that `misses_election` is ended instead.
+    fn take_away(&mut self, node: &'s str, misses_election: bool) -> Option<Absence<'s>> {
+        let restarts = match self.has_slow_elections {
+            true => misses_election,
+            false => self.rng.random_ratio(1, RESTART_ONE_IN),
+        };
+        let restarts = restarts || self.cuts.is_empty();
         let restart = self.restarts.choose(self.rng).filter(|_| restarts);
         // A peer notices a reset connection at once, and buffers nothing for it.
         let cut = self
@@ -126,14 +137,16 @@ impl<'s> Relay<'s> {
     fn strike(&mut self, node: &str, ways: &[&PossibleFault], healing: Option<Healing>) -> Option<()> {
         let calls = &mut self.calls[usize::from(healing.is_some())];
         if calls.is_empty() {
-            let is_made = |call: &&str| !(self.lacks_renames && is_rename(call));
+            // Many a catch-up has no rename, and a slow step is too dear for an interruption that may not come.
+            let only_writes = self.lacks_renames || self.has_slow_elections && healing.is_some();
+            let is_made = |call: &&str| !(only_writes && is_rename(call));
             calls.extend(CATCHING_UP.into_iter().filter(is_made));
             calls.shuffle(self.rng);
         }
         // Only a crash leaves the disk exactly as it is at that call, and only a cut keeps what the node has in memory.
         let way = ways.choose_weighted(self.rng, |it| match healing {
             None if it.crash_rank > 0 => 2,
-            Some(_) if is_cut(it) => RESTART_ONE_IN - 1,
+            Some(_) if is_cut(it) && !self.has_slow_elections => RESTART_ONE_IN - 1,
             _ => 1,
         });
         let (way, call) = (way.ok()?, calls.pop()?);
@@ -167,29 +180,49 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         away: Vec::new(),
         calls: Default::default(),
         lacks_renames: space.lacks_renames,
+        has_slow_elections: turn.election_ms >= SLOW_ELECTION_MS,
         faults: Vec::new(),
     };
     relay.present.shuffle(relay.rng);
     while relay.away.len() < (nodes - 1) / 2 {
-        let absence = relay.take_away(relay.present[0])?;
+        let absence = relay.take_away(relay.present[0], true)?;
         relay.away.push(absence);
     }
     // The first cut may depose the leader, and nothing waits for the election.
     relay.now_ms += turn.election_ms + SERVICE_MS;
     let (mut newest, mut is_deserted, mut healing) = (relay.present[0], false, Healing::CaughtUp);
+    let same_leader_steps = if relay.has_slow_elections {
+        SAME_LEADER_STEPS
+    } else {
+        0
+    };
+    // How many of the next steps keep the leader.
+    let mut ahead = 0;
     for _ in 0..STEPS {
-        let mut others = Vec::from_iter(relay.present.iter().copied().filter(|it| *it != newest));
-        others.shuffle(relay.rng);
+        // The node that has just caught up is a follower.
+        let keeps_leader = ahead > 0;
+        ahead = if keeps_leader {
+            ahead - 1
+        } else {
+            same_leader_steps
+        };
+        let leaves = |node: &&str| (*node == newest) == keeps_leader;
+        let mut leaving = Vec::from_iter(relay.present.iter().copied().filter(leaves));
+        leaving.shuffle(relay.rng);
         relay.away.shuffle(relay.rng);
+        // The same two followers take turns, before either has been cut off for long.
+        relay.away.sort_by_key(|it| keeps_leader && !is_cut(it.way));
         // If all others leave, the newest node is the only one that has the latest writes.
         let count = if is_deserted || relay.rng.random() {
-            relay.away.len()
+            leaving.len()
         } else {
             1
         };
         let returning = Vec::from_iter(relay.away.drain(..count));
-        for node in others.into_iter().take(count) {
-            let absence = relay.take_away(node)?;
+        // After a long step the catch-up is worth an election, and only that of a node which was cut off can be struck.
+        let may_be_long = !keeps_leader && relay.rng.random_ratio(1, LONG_ONE_IN);
+        for node in leaving.into_iter().take(count) {
+            let absence = relay.take_away(node, !keeps_leader && !may_be_long)?;
             relay.away.push(absence);
         }
         returning.iter().for_each(|it| relay.bring_back(it, healing));
@@ -197,12 +230,13 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         let victim = returning.iter().find(|it| is_cut(it.way));
         newest = victim.or(returning.first())?.node;
         is_deserted = victim.is_some()
+            && ahead == 0
             && (!is_deserted || relay.rng.random_ratio(1, SECOND_DESERTION_ONE_IN))
             && relay.strike(newest, &strikes, None).is_some();
         if victim.is_some() && !is_deserted {
             relay.strike(newest, &interruptions, Some(Healing::CaughtUp));
         }
-        let is_long = !is_deserted && relay.rng.random_ratio(1, LONG_ONE_IN);
+        let is_long = may_be_long && !is_deserted;
         relay.now_ms += match (is_deserted, is_long) {
             (true, _) => STRUCK_MS,
             (_, true) => LONG_MS_MIN.max(LONG_ELECTIONS * turn.election_ms),
@@ -225,7 +259,7 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         concurrency,
         rate: rates[turn.number as usize % rates.len()].unwrap_or(usual),
         time_limit_ms: Some(relay.now_ms.max(STEPS * STEP_MS)),
-        operation_timeout_ms: Some(turn.election_ms.max(TIMEOUT_MS_MIN)),
+        operation_timeout_ms: Some(turn.election_ms.clamp(TIMEOUT_MS_MIN, TIMEOUT_MS_MAX)),
         faults: numbered(relay.faults),
         ..turn.random.clone()
     })
@@ -239,7 +273,7 @@ mod tests {
     use crate::failpoints::SETTING;
     use crate::hunt::random_schedule::EarlierRuns;
     use crate::hunt::strategies::next;
-    use crate::hunt::strategies::tests::{with_majorities, with_strategy};
+    use crate::hunt::strategies::tests::{runs, with_majorities, with_strategy};
     use crate::hunt::strategy_schedule::{Lasted, StrategySchedule};
 
     fn away_at(schedule: &Schedule, ms: u64) -> BTreeSet<&str> {
@@ -280,6 +314,31 @@ mod tests {
             }
         }
         assert!(deserted.min(resumed) > 4 * schedules.len());
+    }
+
+    #[test]
+    fn where_elections_are_slow_the_node_that_has_caught_up_leaves_again_in_five_steps_of_six() {
+        let percent = |election_ms| {
+            let earlier = EarlierRuns {
+                election_ms: Some(election_ms),
+                ..EarlierRuns::default()
+            };
+            let space = with_majorities();
+            let relays = runs(&earlier, &space, 60).filter(|it| it.strategy.as_deref() == Some("relay"));
+            let (mut again, mut steps) = (0, 0);
+            for schedule in relays.filter(|it| it.nodes == 3) {
+                let absences = schedule
+                    .faults
+                    .iter()
+                    .filter(|it| it.settings.text(SETTING).is_none());
+                for three in Vec::from_iter(absences).windows(3) {
+                    again += u64::from(three[0].shape == three[2].shape);
+                    steps += 1;
+                }
+            }
+            100 * again / steps
+        };
+        assert_eq!((percent(2_900), percent(5_000)), (0, 86));
     }
 
     #[test]

@@ -25,6 +25,9 @@ use crate::{Random, random};
 const ELECTIONS_A_LOAD: u64 = 10;
 /// Faults can't be timed on a finer scale.
 const ELECTION_MS_MIN: u64 = 200;
+/// From this time for an election on, most runs and steps take about so many times as long as usual.
+pub(super) const SLOW_ELECTION_MS: u64 = 3_000;
+const SLOWDOWN: u64 = 3;
 const RANDOM: &str = "random";
 const TEST_CASES: &str = "lives";
 const LIVENESS: &str = "liveness";
@@ -294,7 +297,7 @@ fn gives_way(
         LIVENESS => minority_faults::has_tried_all(space, strategies.turns(strategy)),
         // It provokes single wrong steps, such as a second vote, which seldom reach a client.
         REACTIVE => !space.checks_invariants,
-        RELAY => strategies.ms(strategy) >= relay::EARLY_MS,
+        RELAY => strategies.ms(strategy) >= relay::EARLY_MS * slowdown(earlier, space),
         CRASH_POINTS => earlier.has_visited_all.0,
         ERROR_POINTS => earlier.has_visited_all.1,
         _ => false,
@@ -339,6 +342,13 @@ pub fn election_ms(measured: Option<u64>, load_ms: u64) -> u64 {
     election_ms.min(load_ms / 2).max(ELECTION_MS_MIN)
 }
 
+fn slowdown(earlier: &EarlierRuns, space: &SearchSpace) -> u64 {
+    match election_ms(earlier.election_ms, space.load_ms) {
+        SLOW_ELECTION_MS.. => SLOWDOWN,
+        _ => 1,
+    }
+}
+
 /// The schedule of the run with this number. It is of the first strategy that is due and is expected to end within `left_ms`, if there
 /// is one. The number 0 gives the run with which a hunt begins, whatever has come since.
 pub fn next(
@@ -351,7 +361,9 @@ pub fn next(
     let (useful, new) = (earlier.waste.taken_from(space), StrategySchedule::default());
     let had = if number == 0 { &new } else { &*strategies };
     let shares = shares(had, earlier, space, &useful);
-    let mut order = had.order(&shares, space.load_ms);
+    // If first runs were taken for shorter than they are, each strategy would have its own at once, whatever its weight.
+    let usual_ms = space.load_ms * slowdown(earlier, space);
+    let mut order = had.order(&shares, usual_ms);
     if order.is_empty() {
         order.extend(STRATEGIES.iter().position(|it| it.name == RANDOM));
     }
@@ -382,7 +394,7 @@ pub fn next(
         };
         (charge.expected_ms <= left_ms).then_some((schedule, charge))
     })?;
-    strategies.begin(&shares, space.load_ms, charge);
+    strategies.begin(&shares, usual_ms, charge);
     Some((schedule, charge))
 }
 

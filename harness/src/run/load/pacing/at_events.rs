@@ -27,7 +27,10 @@ pub(super) struct AtEvents {
 impl AtEvents {
     pub(super) fn new(plan: &Plan, live: &LiveCluster) -> AtEvents {
         let (load_ms, allowed) = (plan.time_limit_ms, plan.guided.clone().unwrap_or_default());
-        let election_ms = election_ms(plan.election_ms, load_ms);
+        let election_ms = election_ms(
+            plan.election_ms.max(plan.target.facts().slow_election_ms),
+            load_ms,
+        );
         let mut statuses = live.status.latest().into_iter();
         let leader = statuses.position(|it| it.is_some_and(|it| it.role == super::LEADER));
         let mut guide = ServerGuide::new(plan.seed, plan.nodes.clone(), allowed, load_ms, election_ms);
