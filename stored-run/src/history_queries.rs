@@ -1,6 +1,6 @@
 //! Small queries on the operations and fault events of a history.
 
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase, History, Operation, Value};
+use partita_history::{FaultEvent, History, Operation, Value};
 
 /// When an operation completed, or when it was invoked if it never completed.
 pub fn ended(operation: &Operation<'_>) -> u64 {
@@ -14,7 +14,7 @@ pub fn is_timed(history: &History) -> bool {
 
 /// Whether this event injects a fault that may have taken effect.
 pub fn injected(fault: &FaultEvent) -> bool {
-    fault.value.phase == FaultPhase::Injected && fault.value.outcome != Some(FaultOutcome::Skipped)
+    fault.value.has_hit()
 }
 
 /// When a fault began to act. The event's own time is later: that of the probe which confirmed it.

@@ -161,6 +161,11 @@ pub struct FaultValue {
 }
 
 impl FaultValue {
+    /// Whether this is the injection of a fault that was not skipped.
+    pub fn has_hit(&self) -> bool {
+        self.phase == FaultPhase::Injected && self.outcome != Some(FaultOutcome::Skipped)
+    }
+
     /// Whether this is the healing of a fault whose state did not come. Such a fault has not taken effect.
     pub fn has_missed_aim(&self) -> bool {
         self.effect.as_ref().is_some_and(|it| it.has_missed_aim)

@@ -8,7 +8,7 @@ use partita_simulator::schedule::Fault;
 use partita_simulator::{FaultRecord, Phase};
 
 /// The event for a record. Its index is not set.
-pub(super) fn event(record: &FaultRecord) -> FaultEvent {
+pub(crate) fn event(record: &FaultRecord) -> FaultEvent {
     let (fault, time) = (&record.fault, record.time_us * 1_000);
     let (phase, outcome, evidence) = match record.phase {
         Phase::Planned => (FaultPhase::Planned, None, ""),

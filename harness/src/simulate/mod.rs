@@ -11,7 +11,7 @@ mod client_history;
 pub(crate) mod diagram;
 mod evidence;
 pub(crate) mod expected_findings;
-mod fault_events;
+pub(crate) mod fault_events;
 pub(crate) mod run_directory;
 pub(crate) mod scenario_file;
 pub(crate) mod store_operations;

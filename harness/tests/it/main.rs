@@ -105,6 +105,7 @@ mod shipped_definitions;
 mod shrinking;
 mod simulate;
 mod simulated_hosts;
+mod simulated_triggers;
 mod sql;
 mod sql_logins;
 mod storage_engines;

@@ -128,7 +128,7 @@ fn a_lost_write_is_shrunk_stored_repeated_and_suppressed() {
         .unwrap();
     assert_eq!(
         lost["cases"][0]["needs"],
-        serde_json::json!(["sync=0", "power-cut"])
+        serde_json::json!(["sync=0", "power-cut:leader"])
     );
     let run = sample.run_of(lost);
     let scenario: Value = serde_json::from_slice(&fs::read(run.join("scenario.json")).unwrap()).unwrap();

@@ -27,4 +27,16 @@ pub struct HostScenario {
     /// read does not wait.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub first_rules: bool,
+    /// What its run showed when it was stored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub shown: Option<Shown>,
+}
+
+/// What a scenario has shown. It has no effect on a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Shown {
+    /// Differs if the host does anything else.
+    pub fingerprint: String,
+    /// The signature of the finding for which it was stored, in one line.
+    pub symptom: Option<String>,
 }

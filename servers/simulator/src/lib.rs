@@ -53,7 +53,7 @@ pub use baseline_conditions::Stress;
 pub use host::forgetting::remembers_through_crash;
 pub use host::node_log::{NodeEntry, Seen};
 pub use host::piped::{Call, CallOutcome, Pipe};
-pub use host_scenario::HostScenario;
+pub use host_scenario::{HostScenario, Shown};
 pub use invariants::{Invariant, Observed};
 pub use load::{ClientEvent, ClientEventKind, ClientRequest, ClientResponse, Lists, Load, Registers};
 pub use long_fault::long_fault;

@@ -57,6 +57,62 @@ pub fn error_template(line: &str) -> Option<String> {
     (!cut.is_empty()).then_some(cut)
 }
 
+/// The template of a crash's message. One `throw` has one, whatever values it prints.
+pub fn crash_template(message: &str) -> Option<String> {
+    let message = json_message(message).unwrap_or_else(|| message.to_owned());
+    // A long list must not push the words after it out of the template.
+    let message = without_collections(&message);
+    // A single word in quotes is mostly a key or a value.
+    let is_quoted = |word: &str| word.matches(['\'', '"']).count() == 2;
+    let words = message.split(' ').map(|it| if is_quoted(it) { "#" } else { it });
+    error_template(&Vec::from_iter(words).join(" ")).map(|it| without_values(&it))
+}
+
+/// Whether a [crash's template](crash_template) has the words of a `stored` one, which may have kept more of its values.
+pub fn has_words_of(template: &str, stored: &str) -> bool {
+    let words = |text: &str| {
+        let words = text.split(|c: char| !c.is_alphanumeric());
+        Vec::from_iter(words.filter(|it| !it.is_empty()).map(str::to_owned))
+    };
+    words(template) == words(&without_values(stored))
+}
+
+/// A template with one blank for each list, each value after `=`, and each name that has a blank in it, such as a UUID.
+fn without_values(template: &str) -> String {
+    let is_part = |c: char| c.is_alphanumeric() || ['_', '-', BLANK].contains(&c);
+    let chars = Vec::from_iter(without_collections(template).chars());
+    let mut blanked = String::new();
+    for word in chars.chunk_by(|a, b| is_part(*a) == is_part(*b)) {
+        let is_assigned = blanked.strip_suffix('=').is_some_and(|it| it.ends_with(is_part));
+        match is_part(word[0]) && (is_assigned || word.contains(&BLANK)) {
+            true => blanked.push(BLANK),
+            false => blanked.extend(word),
+        }
+    }
+    blanked
+}
+
+/// Blanks what is in brackets or braces, unless that is a single plain word, as in `[recovered]`. A text may end within them.
+fn without_collections(text: &str) -> String {
+    let (mut blanked, mut rest) = (String::new(), text);
+    while let Some(start) = rest.find(['[', '{']) {
+        let mut depth = 0;
+        let end = rest[start..].find(|c| {
+            depth += i32::from(matches!(c, '[' | '{')) - i32::from(matches!(c, ']' | '}'));
+            depth == 0
+        });
+        let (opened, after) = rest.split_at(end.map_or(rest.len(), |it| start + it + 1));
+        let inner = opened[start + 1..].trim_end_matches([']', '}']);
+        match &opened[start..=start] {
+            _ if !inner.is_empty() && inner.chars().all(char::is_alphabetic) => blanked.push_str(opened),
+            "[" => blanked.extend([&opened[..start], "[#]"]),
+            _ => blanked.extend([&opened[..start], "{#}"]),
+        }
+        rest = after;
+    }
+    blanked + rest
+}
+
 /// A line for people: of a long record in JSON, only the message.
 pub fn readable(line: &str) -> String {
     json_message(line)
@@ -96,6 +152,39 @@ fn is_variable(word: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn one_throw_has_one_template_which_its_earlier_templates_come_to() {
+        let long = format!("the logs differ: {:?}", [7; 200]);
+        for (messages, expected) in [
+            (
+                &["the logs differ: []", "the logs differ: [[1], [2, 3]]", &long][..],
+                "the logs differ: [#]",
+            ),
+            (
+                &[
+                    "no Voter(id=1, directory=xYz_aB) in {}",
+                    "no Voter(id=2, directory=Q-7c) in {a=b}",
+                ],
+                "no Voter(id=#, directory=#) in {#}",
+            ),
+            (
+                &["cluster ab-3f_X is gone", "cluster 9z-Q is gone"],
+                "cluster # is gone",
+            ),
+            (
+                &["failed: left == right [recovered]"],
+                "failed: left == right [recovered]",
+            ),
+        ] {
+            for message in messages {
+                assert_eq!(crash_template(message).unwrap(), expected);
+                assert!(has_words_of(expected, &error_template(message).unwrap()));
+            }
+        }
+        assert_eq!(crash_template("among ['a', 'b']").unwrap(), "among [#]");
+        assert!(has_words_of("among [#]", "among # #") && !has_words_of("among [#]", "not among # #"));
+    }
 
     #[test]
     fn an_error_keeps_its_kind_of_file() {

@@ -15,7 +15,7 @@ use super::Case;
 use super::signature::{
     DATA_GONE, HISTORY, LAGGING, LOST, LOST_OR_STALE, STALE, Signature, UNAVAILABLE, family,
 };
-use super::trigger::{Need, Trigger, with_milder};
+use super::trigger::{FEW_VOTERS, Need, Trigger};
 
 /// One `[[known]]`. A field that is empty matches anything.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -70,14 +70,8 @@ pub fn read(path: &Path) -> anyhow::Result<Vec<Suppression>> {
         text => {
             let suppressions = toml::from_str::<File>(&text?)?.known;
             for (number, it) in (1..).zip(&suppressions) {
-                let texts = [&it.check, &it.family, &it.object, &it.message, &it.refusal];
                 ensure!(
-                    texts
-                        .into_iter()
-                        .chain(&it.functions)
-                        .chain(&it.anomalies)
-                        .any(|it| !it.is_empty())
-                        || it.triggers().map(|it| it.len()).min() > Some(0),
+                    !it.symptom().is_empty() || it.triggers().map(|it| it.len()).min() > Some(0),
                     "table {number} gives neither a field of a signature nor a trigger, and would hide every bug"
                 );
             }
@@ -118,8 +112,8 @@ fn blanked(message: &str) -> String {
     String::from_utf8_lossy(&Vec::from_iter(parts).concat()).into_owned()
 }
 
-/// The case's own value of a variable that was printed with a masked secret.
-fn unmasked(need: &Need, case: &Case) -> Need {
+/// A run's own value of a variable that was printed with a masked secret.
+fn unmasked(need: &Need, had: &Trigger) -> Need {
     let Need::Variable(text) = need else {
         return need.clone();
     };
@@ -130,7 +124,7 @@ fn unmasked(need: &Need, case: &Case) -> Need {
         }
         _ => false,
     };
-    case.trigger.iter().find(fits).unwrap_or(need).clone()
+    had.iter().find(fits).unwrap_or(need).clone()
 }
 
 /// A value as TOML on one line, in which a terminal or a page has nothing to escape. Their escapes are not those of TOML, and would spoil it.
@@ -171,7 +165,7 @@ impl Suppression {
             refusal,
             functions,
             anomalies,
-            trigger: case.is_proved().then(|| case.trigger.clone()),
+            trigger: case.has_trigger().then(|| case.trigger.clone()),
             other_triggers: case.other_triggers.clone(),
             // All bugs of SQL have one signature.
             unrepeated: case.is_sql() && !case.is_proved(),
@@ -189,7 +183,61 @@ impl Suppression {
 
     /// Whether each field that it gives fits. This alone says that two violations are the same bug.
     pub fn matches(&self, case: &Case) -> bool {
-        let (it, any_form) = (&case.signature, Need::Form("*".into()));
+        self.has_symptom_of(case) && self.has_trigger_of(case) && !(self.unrepeated && case.is_proved())
+    }
+
+    fn has_trigger_of(&self, case: &Case) -> bool {
+        let (had, any_form) = (case.had(), Need::Form("*".into()));
+        let is_trigger = |own: &Trigger| {
+            let own = &Trigger::from_iter(own.iter().map(|it| unmasked(it, &had)));
+            let may_be_more =
+                |it: &Need| !case.is_proved() || own.contains(&any_form) && matches!(it, Need::Form(_));
+            own.difference(&had).all(|it| *it == any_form) && case.trigger.difference(own).all(may_be_more)
+        };
+        self.triggers().next().is_none() || self.triggers().any(is_trigger)
+    }
+
+    /// What makes it match in a run that `had` these needs: one of its triggers, or nothing if it has none.
+    pub fn trigger_among(&self, had: &Trigger) -> Option<Trigger> {
+        let mut triggers = self.triggers().peekable();
+        if triggers.peek().is_none() {
+            return Some(Trigger::new());
+        }
+        let mut triggers = triggers.map(|it| Trigger::from_iter(it.iter().map(|it| unmasked(it, had))));
+        triggers.find(|it| it.is_subset(had))
+    }
+
+    /// Whether, triggers aside, it matches all that the other does.
+    pub fn has_symptoms_of(&self, other: &Suppression) -> bool {
+        let mut texts = self.texts().into_iter().zip(other.texts());
+        texts.all(|(own, other)| own.is_empty() || own == other)
+            && other.functions.starts_with(&self.functions)
+            && (self.anomalies.is_empty() || self.anomalies == other.anomalies)
+    }
+
+    fn texts(&self) -> [&String; 5] {
+        [
+            &self.check,
+            &self.family,
+            &self.object,
+            &self.message,
+            &self.refusal,
+        ]
+    }
+
+    /// The fields of a signature that it gives, in one line.
+    pub fn symptom(&self) -> String {
+        let given = self
+            .texts()
+            .into_iter()
+            .chain(&self.functions)
+            .chain(&self.anomalies);
+        Vec::from_iter(given.filter(|it| !it.is_empty()).cloned()).join(", ")
+    }
+
+    /// Whether it matches, triggers aside.
+    pub(super) fn has_symptom_of(&self, case: &Case) -> bool {
+        let it = &case.signature;
         // Lost data used to be of the family `unavailable`. A suppression from then means it only if it gives the cause or the refusal.
         let names_cause = !self.message.is_empty() || !self.refusal.is_empty();
         let is_former_family = match &*it.family {
@@ -210,21 +258,13 @@ impl Suppression {
             (&self.refusal, &it.refusal),
             (
                 &self.message,
-                if self.message == case.former_message {
-                    &case.former_message
+                if self.message == case.former_message || it.has_message(&blanked(&self.message)) {
+                    &self.message
                 } else {
                     &it.message
                 },
             ),
         ];
-        let is_trigger = |own: &Trigger| {
-            let own = &Trigger::from_iter(own.iter().map(|it| unmasked(it, case)));
-            let may_be_more =
-                |it: &Need| !case.is_proved() || own.contains(&any_form) && matches!(it, Need::Form(_));
-            own.difference(&with_milder(&case.trigger))
-                .all(|it| *it == any_form || case.defaults.contains(it))
-                && case.trigger.difference(own).all(may_be_more)
-        };
         // One bug of SQL has many names, so its trigger tells it, if there is one.
         let goes_by_trigger = self.unrepeated || self.unsettled || self.triggers().next().is_some();
         let is_named = self.object == case.object && case.is_sql() && goes_by_trigger
@@ -238,8 +278,6 @@ impl Suppression {
             .all(|(given, actual)| given.is_empty() || blanked(given) == blanked(actual))
             && it.functions.starts_with(&self.functions)
             && (self.anomalies.is_empty() || is_named)
-            && (self.triggers().next().is_none() || self.triggers().any(is_trigger))
-            && !(self.unrepeated && case.is_proved())
     }
 
     /// The fields that it gives, as `key = value`.
@@ -361,11 +399,15 @@ impl Suppression {
         {
             Some(format!("Partita's anomaly is spelt `{}`", it.name))
         } else {
-            let unknown = self
-                .triggers()
-                .flatten()
-                .find(|it| matches!(it, Need::Fault(name) if !is_fault(name)))?;
-            Some(format!("there is no fault `{unknown}`"))
+            self.triggers().flatten().find_map(|need| match need.unaimed() {
+                Need::Fault(name) if !is_fault(&name) => {
+                    Some(format!("there is no fault `{}`", need.unaimed()))
+                }
+                Need::Voters(count) if Need::of_voters(count).is_none() => {
+                    Some(format!("`{need}` must have a number from 1 to {FEW_VOTERS}"))
+                }
+                _ => None,
+            })
         }
     }
 }

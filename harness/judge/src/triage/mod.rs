@@ -20,10 +20,13 @@ use serde::{Deserialize, Serialize};
 use self::known::Suppression;
 use self::signature::Signature;
 use self::tries::Tries;
-use self::trigger::{Need, Trigger};
+use self::trigger::{Need, Trigger, with_milder};
 
 /// A case is forgotten once it has stayed away for so many nights, unless further tries can still show whether it is fixed.
 const REMEMBERED_NIGHTS: u64 = 30;
+
+/// A simulated finding lists at most so many other triggers.
+const VARIANTS_MAX: usize = 12;
 
 /// How far shrinking got; the best first.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -63,7 +66,10 @@ pub struct Case {
     /// The variables that had their first values, which a suppression may name among its needs.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub defaults: Trigger,
-    /// Other needs with which the test case of the example has failed too.
+    /// The rest of what the run of its example had, such as the roles of victims. A suppression may name that too.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub circumstances: Trigger,
+    /// Other needs with which the test case of the example has failed too, or the variants of a simulated finding.
     #[serde(rename = "or_needs")]
     pub other_triggers: BTreeSet<Trigger>,
     pub shrank: Shrank,
@@ -121,15 +127,40 @@ impl Case {
         let is_as_exact = |it: &Case| {
             (it.signature.check.is_empty()
                 || it.signature == self.signature
+                || it.signature.functions == self.signature.functions
+                    && it.signature.crash().is_some()
+                    && self.signature.has_message(&it.signature.message)
                 || it.signature.family == signature::LOST_OR_STALE
                 || self.signature.adds_cause_to(&it.signature)
                 || former.as_ref() == Some(&it.signature))
                 && it.is_proved() >= self.is_proved()
                 && it.is_simulated == self.is_simulated
         };
-        cases
-            .iter()
-            .position(|it| it.known == self.known && is_as_exact(it) && Suppression::of(it).matches(self))
+        // In a simulation, another trigger makes a variant.
+        let takes_in = |it: &Case| match Suppression::of(it) {
+            own if it.is_simulated => own.has_symptom_of(self),
+            own => own.matches(self),
+        };
+        (cases.iter()).position(|it| it.known == self.known && is_as_exact(it) && takes_in(it))
+    }
+
+    /// All that its run had, with all that this includes.
+    pub fn had(&self) -> Trigger {
+        let all = [&self.trigger, &self.defaults, &self.circumstances];
+        all.into_iter().flat_map(with_milder).collect()
+    }
+
+    /// Whether one of its triggers is among these needs.
+    pub fn explains(&self, had: &Trigger) -> bool {
+        self.triggers().any(|it| it.is_subset(had))
+    }
+
+    /// Lists another trigger of a simulated finding, unless that only adds to one that it has.
+    pub fn add_variant(&mut self, trigger: Trigger) {
+        if !self.explains(&with_milder(&trigger)) && self.other_triggers.len() < VARIANTS_MAX {
+            (self.other_triggers).retain(|it| !trigger.is_subset(&with_milder(it)));
+            self.other_triggers.insert(trigger);
+        }
     }
 
     /// Counts it among `cases`. Returns its position there.
@@ -171,6 +202,11 @@ impl Case {
                 example.shrank,
                 example.steps,
             ) = (old.trigger, old.other_triggers, old.shrank, old.steps);
+            if self.is_simulated {
+                (example.defaults, example.circumstances) = (old.defaults, old.circumstances);
+                let proved = self.triggers().filter(|_| self.shrank == Shrank::Fully);
+                proved.for_each(|it| example.add_variant(it.clone()));
+            }
         }
         cases[at] = Case {
             reported_as: old.reported_as,
@@ -268,8 +304,13 @@ impl Case {
         self.symptom == partita_workloads::sql::NAME
     }
 
-    /// Whether its needs are a trigger. Among concurrent clients, a few runs without a violation prove nothing.
+    /// Whether it is a test case that has exactly its needs. Among concurrent clients, a few runs without a violation prove nothing.
     pub fn is_proved(&self) -> bool {
+        self.has_trigger() && !self.is_simulated
+    }
+
+    /// Whether its suppression is to name its needs.
+    pub fn has_trigger(&self) -> bool {
         self.shrank == Shrank::Fully && (self.is_sql() || !self.steps.is_empty())
     }
 

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use partita_stored_run::Site;
 
-use self::sample_cases::{case, listed, read, suppressions_of};
+use self::sample_cases::{case, listed, read, suppressions_of, trigger};
 use super::known::{self, Suppression};
 use super::signature::Signature;
 use super::words::news;
@@ -15,6 +15,43 @@ fn test_case(needed: &str, shrank: Shrank) -> Case {
         steps: vec!["reopen()".into()],
         shrank,
         ..case("lost write", needed)
+    }
+}
+
+#[test]
+fn a_trigger_may_name_the_role_of_a_victim_and_few_voters() {
+    let had = Case {
+        circumstances: trigger("power-cut:leader, pause:follower, voters<=2"),
+        ..case("lost write", "power-cut, pause")
+    };
+    for (need, matches) in [
+        ("restart:leader", true),
+        ("kill:follower", false),
+        ("pause:leader", false),
+        ("voters<=2", true),
+        ("voters<=1", false),
+    ] {
+        let known = read(&format!("[[known]]\nneeds = ['{need}']")).unwrap();
+        assert_eq!(known[0].matches(&had), matches, "{need}");
+        assert_eq!(known[0].fields(), [format!("needs = [\"{need}\"]")]);
+    }
+}
+
+#[test]
+fn a_crash_that_was_stored_with_the_values_of_its_message_is_still_the_same() {
+    let crash = |message: &str| Case {
+        signature: Signature {
+            check: "processes".into(),
+            message: message.into(),
+            functions: vec!["apply".into()],
+            ..Signature::default()
+        },
+        ..case("crash", "")
+    };
+    let stored = [crash("logs differ: [#, #]")];
+    for (message, is_same) in [("logs differ: [#]", true), ("terms differ: [#]", false)] {
+        assert_eq!(suppressions_of(&stored)[0].matches(&crash(message)), is_same);
+        assert_eq!(crash(message).among(&stored).is_some(), is_same);
     }
 }
 

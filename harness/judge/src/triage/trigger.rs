@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use partita_history::FaultValue;
 use partita_target::Variable;
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +30,10 @@ pub const MILDER: [(&str, &str); 15] = [
     ("hold", "partition"),
 ];
 
+/// Only so few voters are special: one is its own majority, and two can lose none.
+pub const FEW_VOTERS: usize = 2;
+
+const VOTERS: &str = "voters<=";
 const FORM: &str = "form.";
 const RESTART: &str = "restart";
 const LARGE_VALUES: &str = "large values";
@@ -46,7 +51,14 @@ pub enum Need {
     /// `NAME=VALUE`.
     Variable(String),
     LargeValues,
+    /// A leader with at most so many voters, written `voters<=1`.
+    Voters(usize),
     Fault(String),
+    /// A fault that hits a node in a role, written `kill:leader`.
+    Victim {
+        fault: String,
+        role: String,
+    },
     /// Where on the disk a fault strikes, written `at #.log`, or for a call that fails `at fsync of #.log`.
     Failpoint(String),
 }
@@ -54,14 +66,40 @@ pub enum Need {
 impl Need {
     /// This, and all that it includes, the mildest last.
     pub fn and_milder(&self) -> impl Iterator<Item = Need> + use<> {
-        std::iter::successors(Some(self.clone()), |need| match need {
-            Need::Fault(name) => with_milder_faults(name).nth(1).map(|it| Need::Fault(it.into())),
+        let unaimed = Some(self.unaimed()).filter(|it| it != self);
+        let chains = [self.clone()].into_iter().chain(unaimed);
+        chains.flat_map(|first| std::iter::successors(Some(first), Need::next_milder))
+    }
+
+    fn next_milder(&self) -> Option<Need> {
+        let milder = |name| with_milder_faults(name).nth(1).map(str::to_owned);
+        match self {
+            Need::Fault(name) => milder(name).map(Need::Fault),
+            Need::Victim { fault, role } => Some(Need::Victim {
+                fault: milder(fault)?,
+                role: role.clone(),
+            }),
+            Need::Voters(count) => (*count < FEW_VOTERS).then(|| Need::Voters(count + 1)),
             Need::Call(name) if name == "multi-batch" => Some(Need::Call("batch".into())),
             Need::Failpoint(place) => place
                 .split_once(" of ")
                 .map(|(_, file)| Need::Failpoint(file.into())),
             _ => None,
-        })
+        }
+    }
+
+    /// The same without a role.
+    #[must_use]
+    pub fn unaimed(&self) -> Need {
+        match self {
+            Need::Victim { fault, .. } => Need::Fault(fault.clone()),
+            other => other.clone(),
+        }
+    }
+
+    /// What a leader with so many voters brings.
+    pub fn of_voters(count: usize) -> Option<Need> {
+        (1..=FEW_VOTERS).contains(&count).then_some(Need::Voters(count))
     }
 
     pub fn is_failpoint(&self) -> bool {
@@ -70,13 +108,23 @@ impl Need {
 
     /// Whether clients or the system's options bring it, and not the nemesis.
     pub fn is_of_load(&self) -> bool {
-        !matches!(self, Need::Fault(_) | Need::Failpoint(_))
+        !matches!(self, Need::Fault(_) | Need::Victim { .. } | Need::Failpoint(_))
     }
 }
 
 /// This fault, and all that it includes, the mildest last.
 pub fn with_milder_faults(name: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(name), |name| Some(MILDER.iter().find(|it| it.0 == *name)?.1))
+}
+
+/// The victims of this event of a fault. A cut lies between nodes, and a transfer has a leader and a follower, so neither has any.
+pub fn victims(fault: &str, event: &FaultValue) -> Trigger {
+    let has_victims = event.has_hit() && event.links.is_empty() && fault != "transfer";
+    let victim = |role: &String| Need::Victim {
+        fault: fault.into(),
+        role: role.clone(),
+    };
+    event.roles.values().filter(|_| has_victims).map(victim).collect()
 }
 
 /// The first value of each variable that has several, unless the run's `unusual` needs give it another.
@@ -115,6 +163,8 @@ impl fmt::Display for Need {
             // A definition's own fault, which must not read as ours.
             Need::Fault(name) if name == RESTART => write!(f, "fault.{name}"),
             Need::Fault(text) | Need::Variable(text) => f.write_str(text),
+            Need::Victim { role, .. } => write!(f, "{}:{role}", self.unaimed()),
+            Need::Voters(count) => write!(f, "{VOTERS}{count}"),
             Need::Form(name) => write!(f, "{FORM}{name}"),
             Need::LargeValues => f.write_str(LARGE_VALUES),
             Need::Failpoint(place) => write!(f, "at {place}"),
@@ -132,12 +182,23 @@ impl From<String> for Need {
     fn from(text: String) -> Need {
         match (text.strip_prefix("at "), text.strip_suffix("()")) {
             (Some(place), _) => Need::Failpoint(place.into()),
+            _ if let Some(Ok(count)) = text.strip_prefix(VOTERS).map(str::parse) => Need::Voters(count),
             _ if text.contains('=') => Need::Variable(text),
             (_, Some(name)) => Need::Call(name.into()),
             _ if let Some(name) = text.strip_prefix(FORM) => Need::Form(name.into()),
             _ if text == LARGE_VALUES => Need::LargeValues,
-            _ if text == RESTART => Need::Fault(STOP.into()),
-            _ => Need::Fault(text.trim_start_matches("fault.").into()),
+            _ if let Some((name, role)) = text.split_once(':') => Need::Victim {
+                fault: fault_spelt(name),
+                role: role.into(),
+            },
+            _ => Need::Fault(fault_spelt(&text)),
         }
+    }
+}
+
+fn fault_spelt(name: &str) -> String {
+    match name {
+        RESTART => STOP.into(),
+        _ => name.trim_start_matches("fault.").into(),
     }
 }

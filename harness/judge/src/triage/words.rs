@@ -23,6 +23,8 @@ fn described(trigger: &Trigger) -> String {
         let name = |need: &Need| match need {
             Need::Failpoint(place) if place == "*" => "at a call to the disk".into(),
             Need::Failpoint(place) if place == "." => "at the data directory".into(),
+            Need::Voters(1) => "a sole voter".into(),
+            Need::Voters(count) => format!("at most {count} voters"),
             need => need.to_string(),
         };
         match &Vec::from_iter(trigger.iter().filter(|it| is_meant(it)).map(name))[..] {
@@ -31,7 +33,9 @@ fn described(trigger: &Trigger) -> String {
             [others @ .., last] => Some(format!("{many}{} and {last}", others.join(", "))),
         }
     };
-    let faults = phrase("the fault ", "the faults ", |it| matches!(it, Need::Fault(_)));
+    let faults = phrase("the fault ", "the faults ", |it| {
+        matches!(it.unaimed(), Need::Fault(_))
+    });
     let places = phrase("", "", Need::is_failpoint);
     let phrases = [
         faults
@@ -45,7 +49,7 @@ fn described(trigger: &Trigger) -> String {
         phrase("the setting ", "the settings ", |it| {
             matches!(it, Need::Variable(_))
         }),
-        phrase("", "", |it| *it == Need::LargeValues),
+        phrase("", "", |it| matches!(it, Need::LargeValues | Need::Voters(_))),
     ];
     match &Vec::from_iter(phrases.into_iter().flatten())[..] {
         [first, last] => format!("{first}, and {last}"),
@@ -161,13 +165,23 @@ impl Case {
         others.map(|it| printable(&it.name()).into_owned()).collect()
     }
 
-    /// The lines of [`in_order`](Self::in_order), and one for all other runs.
+    /// The lines of [`in_order`](Self::in_order), one for all other runs, and one for each variant.
     pub fn consequences(&self) -> Vec<String> {
         let (mut lines, others) = (self.in_order(), Vec::from_iter(self.elsewhere()));
         lines.extend(
             (!others.is_empty()).then(|| format!("in other runs, it was followed by: {}", others.join("; "))),
         );
+        lines.extend(self.variants());
         lines
+    }
+
+    /// A line for each other trigger of a simulated finding.
+    pub fn variants(&self) -> impl Iterator<Item = String> {
+        let line = |it: &Trigger| match it.is_empty() {
+            true => "a variant comes without any fault".into(),
+            false => printable(&format!("a variant is triggered by {}", described(it))).into_owned(),
+        };
+        self.other_triggers.iter().filter(|_| self.is_simulated).map(line)
     }
 
     pub fn history(&self) -> &'static str {

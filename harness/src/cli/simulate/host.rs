@@ -18,7 +18,7 @@ use crate::results::listing::Listing;
 use crate::run::progress::{OnInterrupt, Progress};
 use crate::search::host::search::{HostSearch, Totals};
 use crate::search::host::seed::Runner;
-use crate::search::host::{Hosted, store};
+use crate::search::host::{Hosted, claims, store};
 use crate::simulate::run_directory::RunDirectory;
 use crate::simulate::scenario_file;
 use crate::text::console::json_result;
@@ -190,6 +190,8 @@ impl SearchOutcome<'_> {
             totals.elections as f64 / self.processor_seconds,
         );
         text.extend(self.findings.excused().map(|it| format!("  excused: {it}\n")));
+        text += &claims::text(&totals.claims);
+        text.extend(totals.shifted.iter().map(|it| format!("  {it}\n")));
         text.extend(totals.gaps().iter().map(|it| format!("  not tested: {it}\n")));
         text.extend(totals.repeat_warning().map(|it| format!("  {it}\n")));
         text += &arguments.way_to_go_on(&totals.tally);
@@ -214,6 +216,9 @@ impl SearchOutcome<'_> {
             "faults": totals.faults,
             "invariants": totals.checked,
             "not_tested": totals.gaps(),
+            "suppressions": totals.claims,
+            "test_seconds": totals.time_of_tests.as_secs_f64(),
+            "shifted": totals.shifted,
             "unrepeated_seed": totals.unrepeated,
             "cluster_seconds": totals.virtual_us as f64 / 1e6,
             "wall_seconds": totals.tally.wall.as_secs_f64(),

@@ -6,13 +6,14 @@
 //! - The plans that they propose come from [`guesses`], [`plan_reductions`], [`fewer_nodes`], [`test_case_reductions`], [`plainer_faults`],
 //!   [`pins`] and [`to_virtual_time`].
 //! - [`trials`]: which plans count as failing. [`child_runs`] runs them, as far as the [`time_budget`] allows.
-//! - [`triage`]: the cases of a run, before and after shrinking. [`sql_cases`] need no runs.
+//! - [`triage`]: the cases of a run, before and after shrinking, with their [`circumstances`]. [`sql_cases`] need no runs.
 //! - [`progress`], [`shrunk`]: what the user is told.
 //! - [`history`], [`transactions`]: shrink a recorded history instead. [`build_subhistory`]: some operations of a history.
 
 mod as_test_case;
 pub(crate) mod build_subhistory;
 mod child_runs;
+mod circumstances;
 mod fewer_needs;
 mod fewer_nodes;
 mod fewer_places;

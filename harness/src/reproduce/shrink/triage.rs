@@ -6,6 +6,7 @@ use std::time::{Duration, Instant, SystemTime};
 use humantime::format_rfc3339_seconds;
 use partita_stored_run::secrets::load_hidden;
 
+use super::circumstances::Circumstances;
 use super::guesses::FailedPlan;
 use super::other_ways::trigger_of;
 use super::sighting::{Sighting, Violations};
@@ -27,6 +28,7 @@ const TRIES: u64 = 3;
 /// When the run can't be read.
 pub(crate) fn at_sight(plan: &Plan, run: &Path, suppressions: &[Suppression]) -> anyhow::Result<Vec<Case>> {
     let (violations, mut cases) = (Violations::read(run, plan)?, Vec::new());
+    let circumstances = Circumstances::read(run, plan);
     let case = |it: &Violation| {
         let sighting = violations.sighting(&it.signature, run, plan)?.unwrap_or_default();
         let mut case = Case {
@@ -34,6 +36,7 @@ pub(crate) fn at_sight(plan: &Plan, run: &Path, suppressions: &[Suppression]) ->
             is_telling: it.signature.is_telling(),
             trigger: had(plan, &sighting, &it.signature),
             defaults: defaults(plan.target.facts().variables, &plan.widest_trigger()),
+            circumstances: circumstances.until(it.site.latest()),
             signature: it.signature.clone(),
             former_message: it.former_message.clone(),
             former_family: it.former_family.clone(),

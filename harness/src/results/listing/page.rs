@@ -105,6 +105,10 @@ impl Listing<'_> {
                 h4 { "What followed it only in other runs" }
                 ul { @for name in &elsewhere { li { (prose(name)) } } }
             }
+            @if case.variants().next().is_some() {
+                h4 { "The same symptom in other runs" }
+                ul { @for line in case.variants() { li { (prose(&line)) } } }
+            }
         }
     }
 

@@ -6,7 +6,7 @@ use partita_secrets::hide;
 use partita_stored_run::evidence::Crash;
 use partita_target::internal::stack_trace::{Trace, functions_of_record, is_fatal};
 
-use crate::text::log_templates::error_template;
+use crate::text::log_templates::{crash_template, error_template};
 
 /// The signals with which a user or a service manager ends a job.
 const ENDING: [Signal; 3] = [Signal::SIGHUP, Signal::SIGINT, Signal::SIGTERM];
@@ -92,13 +92,6 @@ fn stack(trace: &Trace) -> String {
 
 /// The message and the functions of a signature.
 fn signed(trace: &Trace) -> Option<(String, Vec<String>)> {
-    // A single word in quotes is mostly a key or a value.
-    let is_quoted = |word: &str| word.matches(['\'', '"']).count() == 2;
-    let message = hide(&trace.message);
-    let words = message.split(' ').map(|it| if is_quoted(it) { "#" } else { it });
     let functions = trace.functions.iter().map(|it| hide(it).into_owned());
-    Some((
-        error_template(&Vec::from_iter(words).join(" "))?,
-        functions.collect(),
-    ))
+    Some((crash_template(&hide(&trace.message))?, functions.collect()))
 }

@@ -1,4 +1,4 @@
-//! Users' suppressions go by signatures and names, so a line of this snapshot that changes breaks somebody's file.
+//! Users' suppressions go by signatures and names, so a line of this snapshot that changes may break somebody's file.
 
 use partita_checker::{Analysis, Anomaly, Verdict};
 use partita_nemesis::UnexpectedExit;

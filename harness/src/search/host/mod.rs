@@ -4,10 +4,14 @@
 //! - [`seed`]: runs one scenario, and has it judged. [`evidence`], [`node_record`], [`conditions`]: what the judge is given.
 //! - [`reached`]: whether the seeds together have earned a pass.
 //! - [`search`]: many seeds, on all cores. [`shrink`]: the smallest scenario of a finding. [`store`]: a run as a directory.
+//! - [`had`]: what a run had that a violation may need. [`trigger`]: which of that it does need.
+//! - [`claims`]: tests the suppressions. [`shifted`]: looks for a finding whose scenario goes differently now.
 //! - [`tested`]: the seeds that count as tries of a finding.
 
+pub(crate) mod claims;
 mod conditions;
 mod evidence;
+mod had;
 mod node_record;
 mod pipes;
 mod process;
@@ -15,9 +19,11 @@ pub(crate) mod promises;
 mod reached;
 pub(crate) mod search;
 pub(crate) mod seed;
+mod shifted;
 pub(crate) mod shrink;
 pub(crate) mod store;
 mod tested;
+mod trigger;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

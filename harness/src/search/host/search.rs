@@ -14,10 +14,11 @@ use partita_history::printable;
 use partita_simulator::{CallOutcome, Phase, Scenario};
 
 use self::examples::Examples;
-use super::Hosted;
+use super::claims::{self, Claim, Claims};
 use super::reached::Reached;
-use super::seed::{Judged, Runner};
+use super::seed::{Further, Judged, Runner};
 use super::tested::Tested;
+use super::{Hosted, shifted};
 use crate::os::jobs;
 use crate::search::driver::{Driver, Turn};
 use crate::search::tally::{Ending, Summary, Tally};
@@ -50,6 +51,16 @@ pub(crate) struct Searched {
     examples: Examples,
 }
 
+/// A seed or a stored scenario, with the runs that it has led to.
+struct Tried {
+    judged: Judged,
+    cases: Vec<Case>,
+    /// Whether the host did something else the second time.
+    differs: bool,
+    further: Vec<Further>,
+    warning: Option<String>,
+}
+
 /// What the seeds have done and found.
 #[derive(Default)]
 pub(crate) struct Totals {
@@ -65,6 +76,11 @@ pub(crate) struct Totals {
     pub(crate) checked: BTreeSet<&'static str>,
     unchecked: BTreeSet<&'static str>,
     reached: Reached,
+    /// What each suppression has done, and the time of their tests.
+    pub(crate) claims: Vec<Claim>,
+    pub(crate) time_of_tests: Duration,
+    /// For each stored scenario that went differently and has not led to its finding: what that is worth.
+    pub(crate) shifted: Vec<String>,
     /// The first seed in which the host did something else the second time.
     pub(crate) unrepeated: Option<u64>,
     /// The first seed that can't be judged, and the first that did too little, each with its reason.
@@ -92,6 +108,10 @@ impl HostSearch<'_> {
         // A run that can't be repeated for its report must have its messages and logs at once.
         let is_fickle = AtomicBool::new(false);
         let (stored, keep_to_processor) = (self.scenarios.len() as u64, jobs::own_processors());
+        let (claims, began) = (Claims::default(), Instant::now());
+        let is_past = |part: u32| {
+            (self.driver.is_interrupted)() || self.driver.time.is_some_and(|it| began.elapsed() >= it / part)
+        };
         let run = |number: u64, turn: &Turn<'_>| {
             let mut runner = runners[turn.job].lock().unwrap_or_else(PoisonError::into_inner);
             let runner = runner.get_or_insert_with(|| {
@@ -99,38 +119,76 @@ impl HostSearch<'_> {
                 keep_to_processor(turn.job);
                 Runner::new(self.hosted)
             });
-            let traced = is_fickle.load(Relaxed);
-            let judged = match number.checked_sub(stored) {
-                Some(offset) => runner.seed(self.seeds.start + offset, traced)?,
-                None => runner.replay(&self.scenarios[number as usize], traced)?,
+            let (traced, scenario) = (is_fickle.load(Relaxed), self.scenarios.get(number as usize));
+            let start = Instant::now();
+            let judged = match scenario {
+                Some(scenario) => runner.replay(scenario, traced)?,
+                None => runner.seed(self.seeds.start + (number - stored), traced)?,
             };
+            let (cases, took) = (judged.cases(self.hosted), start.elapsed());
             let is_repeated = number < stored + REPEATED_SEEDS && judged.error.is_none();
             let differs = is_repeated && !runner.replay(&judged.scenario, false)?.is_like(&judged);
             is_fickle.fetch_or(differs, Relaxed);
-            anyhow::Ok((judged.cases(self.hosted), judged, differs))
+            let (further, warning) = match scenario {
+                // Earlier findings leave half of the time to new ones.
+                Some(it) => shifted::seek(runner, it, (&judged, &cases), &|| is_past(2))?,
+                None => (
+                    claims.test(runner, (&judged, &cases), took, &|| is_past(1))?,
+                    None,
+                ),
+            };
+            anyhow::Ok(Tried {
+                judged,
+                cases,
+                differs,
+                further,
+                warning,
+            })
         };
-        let mut take = |_, tried: anyhow::Result<(Vec<Case>, Judged, bool)>| {
-            let (cases, judged, differs) = tried?;
-            let totals = &mut searched.totals;
-            totals.unrepeated = totals.unrepeated.or(differs.then_some(judged.scenario.seed));
-            let error = judged.error.clone().map(anyhow::Error::msg);
-            let ending = totals.add(&judged, &cases);
-            totals.tally.add(&ending);
-            for case in &mut totals.cases {
-                (case.tries.recent_hits, case.tries.recent_runs) = (case.count, totals.tally.finished);
-            }
-            searched.tested.add(&judged, self.hosted);
-            let kept = self.take_examples(&mut searched, judged, cases);
-            error.map_or(kept.map(|()| ending), Err)
-        };
+        let mut take = |_, tried: anyhow::Result<Tried>| self.take(&mut searched, tried?);
         let count = stored.saturating_add(self.seeds.end - self.seeds.start);
-        let began = Instant::now();
         let driven = self.driver.each_seed(0..count, run, &mut take, progress);
         let totals = &mut searched.totals;
         totals.tally.wall = began.elapsed();
+        (totals.claims, totals.time_of_tests) = claims.results(self.hosted);
         totals.error = driven.map_or_else(|error| Some(format!("{error:#}")), |it| it.1);
         totals.is_interrupted = (self.driver.is_interrupted)();
         Ok(searched)
+    }
+
+    /// A finding of a further run counts for the seed that has led to it.
+    fn take(&self, searched: &mut Searched, tried: Tried) -> anyhow::Result<Ending> {
+        let (totals, judged) = (&mut searched.totals, tried.judged);
+        totals.unrepeated = totals
+            .unrepeated
+            .or(tried.differs.then_some(judged.scenario.seed));
+        totals.shifted.extend(tried.warning);
+        searched.tested.add(&judged, self.hosted);
+        let further = tried.further.iter().filter_map(|it| it.0.as_ref());
+        let ending = totals.add(
+            &judged,
+            &Vec::from_iter(tried.cases.iter().chain(further).cloned()),
+        );
+        totals.tally.add(&ending);
+        for case in &mut totals.cases {
+            (case.tries.recent_hits, case.tries.recent_runs) = (case.count, totals.tally.finished);
+        }
+        let further = tried
+            .further
+            .into_iter()
+            .map(|(case, judged)| (Vec::from_iter(case), judged));
+        let results = [(tried.cases, judged)]
+            .into_iter()
+            .chain(further)
+            .map(|(cases, judged)| {
+                let error = judged.error.clone().map(anyhow::Error::msg);
+                let kept = self.take_examples(searched, judged, cases);
+                error.map_or(kept, Err)
+            });
+        Vec::from_iter(results)
+            .into_iter()
+            .collect::<anyhow::Result<()>>()?;
+        Ok(ending)
     }
 }
 
@@ -180,7 +238,11 @@ impl Totals {
             true => Some("the invariants of consensus, since the host writes no trace".to_owned()),
             false => unchecked.map(|it| format!("{it}, whose events the trace lacks")),
         };
-        invariants.into_iter().chain(self.reached.gaps()).collect()
+        (invariants
+            .into_iter()
+            .chain(self.reached.gaps())
+            .chain(claims::gaps(&self.claims)))
+        .collect()
     }
 
     /// Says that the host does not repeat its runs, if that was seen.

@@ -6,19 +6,19 @@ use std::time::SystemTime;
 use anyhow::{Context, anyhow};
 use humantime::format_rfc3339_seconds;
 use partita_history::{History, OpEvent, printable};
-use partita_simulator::schedule::Fault;
 use partita_simulator::{
-    HostRun, HostSettings, Overrides, Phase, Scenario, remembers_through_crash, simulate_host,
+    HostRun, HostSettings, Overrides, Phase, Scenario, Shown, remembers_through_crash, simulate_host,
 };
 use partita_stored_run::evidence::Evidence;
 use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::{RunFile, Summary};
 
+use super::had::Had;
 use super::process::{End, Process, is_from_outside};
 use super::{Hosted, WORKLOAD, evidence};
 use crate::judge::trace_file::Trace;
 use crate::judge::violations::{self, Violation};
-use crate::simulate::{run_directory, scenario_file};
+use crate::simulate::{fault_events, run_directory, scenario_file};
 use crate::triage::signature::Signature;
 use crate::triage::trigger::{Need, Trigger, defaults, without_milder};
 use crate::triage::{Case, known};
@@ -49,6 +49,9 @@ pub(crate) struct Judged {
     pub(crate) error: Option<String>,
 }
 
+/// A run that another has led to, with the finding that was sought in it. If it has none, the host has failed.
+pub(super) type Further = (Option<Case>, Judged);
+
 impl<'a> Runner<'a> {
     pub(crate) fn new(hosted: &'a Hosted) -> Runner<'a> {
         Runner {
@@ -68,7 +71,11 @@ impl<'a> Runner<'a> {
 
     /// Runs a seed, which draws its faults. A run that is `traced` also has its messages and logs.
     pub(crate) fn seed(&mut self, seed: u64, traced: bool) -> anyhow::Result<Judged> {
-        let scenario = self.hosted.draw(seed);
+        self.drawing(&self.hosted.draw(seed), traced)
+    }
+
+    /// Runs what [`Hosted::draw`] has given.
+    pub(super) fn drawing(&mut self, scenario: &Scenario, traced: bool) -> anyhow::Result<Judged> {
         let overrides = Overrides {
             schedule: Some(scenario.schedule.clone()).filter(|it| !it.0.is_empty()),
             traced,
@@ -76,7 +83,7 @@ impl<'a> Runner<'a> {
         };
         Ok(Judged {
             is_drawn: true,
-            ..self.run(&scenario, overrides)?
+            ..self.run(scenario, overrides)?
         })
     }
 
@@ -223,32 +230,61 @@ impl Judged {
         self.run.recorded.report.trace == other.run.recorded.report.trace
     }
 
-    /// Its violation with this signature, unless another can have caused that.
-    pub(super) fn finding(&self, signature: &Signature) -> Option<&Violation> {
-        (self.violations.iter()).find(|it| it.is_finding() && it.signature == *signature)
+    /// Its scenario as that is stored: with the fingerprint of this run, and the finding that it is to show.
+    pub(super) fn scenario_showing(&self, case: Option<&Case>) -> Scenario {
+        let mut scenario = self.scenario.clone();
+        if let Some(host) = &mut scenario.host {
+            host.shown = Some(Shown {
+                fingerprint: self.fingerprint(),
+                symptom: case.map(|it| it.symptom.clone()),
+            });
+        }
+        scenario
+    }
+
+    pub(super) fn fingerprint(&self) -> String {
+        format!("{:016x}", self.run.recorded.report.trace)
+    }
+
+    pub(super) fn had<'a>(&self, hosted: &'a Hosted) -> Had<'a> {
+        let injected = self.run.faults.iter().filter(|it| it.phase == Phase::Injected);
+        let voters = self.run.voters.iter().map(|(count, at_us)| (*count, *at_us));
+        Had::new(hosted, &self.scenario, injected.map(fault_events::event), voters)
     }
 
     /// A case for each finding, so that a known one hides no other.
     pub(crate) fn cases(&self, hosted: &Hosted) -> Vec<Case> {
-        let injected = self.run.faults.iter().filter(|it| it.phase == Phase::Injected);
-        let faults = Vec::from_iter(injected.map(|it| (it.time_us, &it.fault)));
-        hosted.cases(&self.scenario, &faults, &self.violations)
+        match self.violations.is_empty() {
+            true => Vec::new(),
+            false => hosted.cases(&self.had(hosted), &self.violations),
+        }
+    }
+
+    /// Its case with this signature, unless another violation can have caused that.
+    pub(super) fn case(&self, hosted: &Hosted, signature: &Signature) -> Option<Case> {
+        self.cases(hosted)
+            .into_iter()
+            .find(|it| it.signature == *signature)
     }
 }
 
 impl Hosted {
-    /// The [cases](Judged::cases) of a stored run. The host does not run, since it may have changed.
+    /// The [cases](Judged::cases) of a stored run. The host does not run, since it may have changed. Such a run does not tell how many
+    /// voters were left, so a suppression that needs few does not match.
     ///
     /// # Errors
     /// When the run can't be read.
     pub(crate) fn cases_of_run(&self, run: &Path) -> anyhow::Result<Vec<Case>> {
         let scenario = scenario_file::read(&RunFile::Scenario.of(run))?;
-        let faults = Vec::from_iter(scenario.schedule.0.iter().map(|it| (it.at_us, &it.fault)));
-        let violations = violations::of(run, &partita_stored_run::verdict(run)?, WORKLOAD);
-        let (mut cases, text) = (
-            self.cases(&scenario, &faults, &violations),
-            scenario_file::text(&scenario)?,
+        let stored = partita_stored_run::load(run)?;
+        let had = Had::new(
+            self,
+            &scenario,
+            stored.history.faults.into_iter(),
+            std::iter::empty(),
         );
+        let violations = violations::of(run, &stored.summary, WORKLOAD);
+        let (mut cases, text) = (self.cases(&had, &violations), scenario_file::text(&scenario)?);
         for case in &mut cases {
             (case.plan, case.saved_plan) = (RunFile::Scenario.name().into(), text.clone());
             // Its seed is the only try that is known.
@@ -257,15 +293,18 @@ impl Hosted {
         Ok(cases)
     }
 
-    /// `faults` has the time at which each began.
-    fn cases(&self, scenario: &Scenario, faults: &[(u64, &Fault)], violations: &[Violation]) -> Vec<Case> {
+    fn cases(&self, had: &Had<'_>, violations: &[Violation]) -> Vec<Case> {
         let now = || format_rfc3339_seconds(SystemTime::now()).to_string();
         let case = |it: &Violation| {
-            let trigger = self.trigger(scenario, faults, it);
+            let events = had.events(it.site.latest().map_or(u64::MAX, |it| it / 1_000));
+            let (faults, circumstances): (Trigger, _) =
+                events.into_iter().partition(|it| matches!(it, Need::Fault(_)));
+            let trigger = &without_milder(&faults) | &had.unusual();
             let mut case = Case {
                 symptom: it.signature.line(),
                 is_telling: it.signature.is_telling(),
                 defaults: defaults(&self.host.variables, &trigger),
+                circumstances,
                 trigger,
                 signature: it.signature.clone(),
                 site: it.site.clone(),
@@ -289,18 +328,5 @@ impl Hosted {
             ..case(first)
         };
         findings.map(with_followed).collect()
-    }
-
-    /// What a run had until this violation.
-    fn trigger(&self, scenario: &Scenario, faults: &[(u64, &Fault)], violation: &Violation) -> Trigger {
-        let until_us = violation.site.latest().map_or(u64::MAX, |it| it / 1_000);
-        let faults = faults
-            .iter()
-            .filter(|it| it.0 <= until_us && *it.1 != Fault::Rest);
-        let faults = faults.map(|it| Need::Fault(it.1.family().into()));
-        let values = self
-            .unusual(scenario)
-            .map(|(name, value)| Need::Variable(format!("{name}={value}")));
-        without_milder(&faults.chain(values).collect())
     }
 }

@@ -6,38 +6,81 @@ use partita_history::{clock, counted};
 use partita_simulator::schedule::Fault;
 use partita_simulator::{Options, Overrides, Recorded, Report, Scenario, Violation, minimize};
 
-use super::seed::Runner;
+use super::Hosted;
+use super::seed::{Judged, Runner};
+use crate::triage::Case;
 use crate::triage::signature::Signature;
 
 /// The runs for each pass over the faults and the requests.
 const RUNS_MAX: u64 = 2_000;
 /// How many seeds each value is tried with, since another value changes all that the nodes do.
-const SEEDS_FOR_VALUE: u64 = 24;
+pub(super) const SEEDS_FOR_VALUE: usize = 24;
 
-/// A scenario that has the same finding, as small as it gets until `is_over`. If the host fails, it is as small as it was by then.
-pub(crate) fn shrink(
-    runner: &mut Runner<'_>,
-    scenario: &Scenario,
-    signature: &Signature,
-    is_over: &dyn Fn() -> bool,
-) -> Scenario {
-    let (hosted, runner) = (runner.hosted, RefCell::new(Some(runner)));
-    // For `minimize`, a run violates a property if it has the finding.
+/// The runs that look for one finding. There are no more once the time is over, or the host has failed.
+pub(super) struct Trials<'a> {
+    pub(super) hosted: &'a Hosted,
+    signature: &'a Signature,
+    is_over: &'a dyn Fn() -> bool,
+    runner: RefCell<Option<Runner<'a>>>,
+}
+
+impl<'a> Trials<'a> {
+    pub(super) fn new(
+        hosted: &'a Hosted,
+        signature: &'a Signature,
+        is_over: &'a dyn Fn() -> bool,
+    ) -> Trials<'a> {
+        Trials {
+            hosted,
+            signature,
+            is_over,
+            runner: RefCell::new(Some(Runner::new(hosted))),
+        }
+    }
+
+    fn run(&self, scenario: &Scenario, overrides: Overrides) -> Option<Judged> {
+        let mut runner = self.runner.borrow_mut();
+        let judged =
+            (runner.as_mut().filter(|_| !(self.is_over)())).and_then(|it| it.run(scenario, overrides).ok());
+        let judged = judged.filter(|it| it.error.is_none());
+        runner.take_if(|_| judged.is_none());
+        judged
+    }
+
+    /// The finding as this scenario shows it, whether or not it is suppressed there.
+    pub(super) fn case(&self, scenario: &Scenario) -> Option<Case> {
+        self.run(scenario, scenario.overrides())?
+            .case(self.hosted, self.signature)
+    }
+
+    /// Whether each run so far was made.
+    pub(super) fn are_whole(&self) -> bool {
+        self.runner.borrow().is_some()
+    }
+}
+
+/// The same scenario with one seed after another, its own first.
+pub(super) fn neighbours(scenario: &Scenario) -> impl Iterator<Item = Scenario> {
+    (0..).map(|it| Scenario {
+        seed: scenario.seed.wrapping_add(it),
+        ..scenario.clone()
+    })
+}
+
+/// A scenario that has the same finding, as small as it gets in these trials.
+pub(super) fn shrink(trials: &Trials<'_>, scenario: &Scenario) -> Scenario {
+    let hosted = trials.hosted;
+    // For `minimize`, a run violates a property if it has the finding. A suppressed one would be another bug.
     let run = |scenario: &Scenario, overrides| {
         if scenario.options.nodes < hosted.host.least_nodes.unwrap_or(1) {
             return nothing_found(scenario.seed);
         }
-        let mut runner = runner.borrow_mut();
-        let judged = runner
-            .as_mut()
-            .filter(|_| !is_over())
-            .and_then(|it| it.run(scenario, overrides).ok());
-        let Some(judged) = judged.filter(|it| it.error.is_none()) else {
-            *runner = None;
+        let Some(judged) = trials.run(scenario, overrides) else {
             return nothing_found(scenario.seed);
         };
         let end_us = judged.run.recorded.report.virtual_us;
-        let violation = judged.finding(signature).map(|it| Violation {
+        let case = judged.case(hosted, trials.signature).filter(Case::fails);
+        let violation = case.map(|it| Violation {
             time_us: it.site.latest().map_or(end_us, |it| it / 1_000),
             property: "finding",
             node: None,
@@ -78,12 +121,7 @@ pub(crate) fn shrink(
             .iter_mut()
             .for_each(|it| drop(it.variables.remove(name)));
         let usual = hosted.adopt(usual);
-        let seeds = (0..SEEDS_FOR_VALUE).map(|it| usual.seed.wrapping_add(it));
-        let mut candidates = seeds.map(|seed| Scenario {
-            seed,
-            ..usual.clone()
-        });
-        best = (candidates.find(fails)).unwrap_or(best);
+        best = (neighbours(&usual).take(SEEDS_FOR_VALUE).find(fails)).unwrap_or(best);
     }
     if best == small { small } else { smaller(best) }
 }

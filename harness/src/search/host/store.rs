@@ -63,7 +63,7 @@ pub(crate) fn write(
     evidence.run.command = command(&["replay".into(), from_here(&path).display().to_string()]);
     let has_trace = judged.record.header.writes_trace || !judged.run.trace.is_empty();
     directory.end(Recording {
-        scenario: &judged.scenario,
+        scenario: &judged.scenario_showing(case),
         definition: Some(&hosted.host.copy),
         trace: has_trace.then_some(&judged.run.trace),
         events: run_directory::events(&judged.operations, &judged.run.faults),

@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use partita_checker::Verdict;
-use partita_simulator::{CallOutcome, Phase};
+use partita_simulator::CallOutcome;
 use partita_stored_run::{CheckKind, EndReason, Standing};
 
 use super::Hosted;
 use super::seed::Judged;
 use crate::triage::Case;
 use crate::triage::signature::HISTORY;
-use crate::triage::trigger::{Need, Trigger, with_milder};
+use crate::triage::trigger::Trigger;
 
 /// What the seeds have tested that served their clients and ran to their end.
 #[derive(Default)]
@@ -19,7 +19,7 @@ pub(crate) struct Tested {
     checks: BTreeMap<String, u64>,
     /// The invariants of consensus whose events were in a trace.
     invariants: BTreeSet<&'static str>,
-    /// Their faults, and their unusual values.
+    /// All that any of them had.
     needs: Trigger,
 }
 
@@ -47,12 +47,7 @@ impl Tested {
             *self.checks.entry(name.into()).or_default() += 1;
         }
         self.invariants.extend(&judged.checked);
-        let faults = run.faults.iter().filter(|it| it.phase == Phase::Injected);
-        self.needs
-            .extend(faults.map(|it| Need::Fault(it.fault.family().into())));
-        let values = hosted.unusual(&judged.scenario);
-        self.needs
-            .extend(values.map(|(name, value)| Need::Variable(format!("{name}={value}"))));
+        self.needs.extend(judged.had(hosted).all());
     }
 
     /// How many seeds were tries of this finding. None was if the search lacked a fault or a value that it needs. The needs are not asked
@@ -61,7 +56,7 @@ impl Tested {
         let signature = &case.signature;
         let lacks_events =
             signature.kind() == CheckKind::Consensus && !self.invariants.contains(&*signature.family);
-        match lacks_events || !case.trigger.is_subset(&with_milder(&self.needs)) {
+        match lacks_events || !case.trigger.is_subset(&self.needs) {
             true => 0,
             false => self.checks.get(&signature.check).copied().unwrap_or(0),
         }

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use partita_history::{FaultEvent, FaultOutcome, FaultPhase};
+use partita_history::{FaultEvent, FaultPhase};
 use partita_stored_run::node_record::{Event, LEADER, NodeRecord, Sample};
 
 /// The numbers of catch-ups and of faults within them. `takes_away` tells the faults that keep their nodes from the others.
@@ -19,10 +19,7 @@ pub(super) fn count(
         Event::Status(sample) => Some((it.time, it.node.as_str(), sample)),
         _ => None,
     }));
-    let is_applied = |it: &&FaultEvent| {
-        it.value.phase == FaultPhase::Injected && it.value.outcome != Some(FaultOutcome::Skipped)
-    };
-    let injections = Vec::from_iter(faults.iter().filter(is_applied));
+    let injections = Vec::from_iter(faults.iter().filter(|it| it.value.has_hit()));
     let mut absences = Vec::new();
     for fault in injections.iter().filter(|it| takes_away(&it.f)) {
         let is_healing =

@@ -22,9 +22,9 @@ use super::one_run::{self, Broken, Finished};
 use super::replays::Replays;
 use super::room::Room;
 use super::saved_state::{Corpus, Schedule, StoredViolation};
-use super::steering::{Steering, with_aimed_crashes};
+use super::steering::{Steering, with_aimed_crashes, without_trigger};
 use crate::os::files;
-use crate::plan::Plan;
+use crate::plan::{Plan, variables};
 use crate::reproduce::confirmation::{Confirmation, InHunt, failed_start};
 use crate::results::shards::target_version;
 use crate::run::directory;
@@ -438,10 +438,11 @@ impl Hunting<'_> {
     ) -> bool {
         let (common, corpus) = (&self.hunt.plan, &self.hunt.dir.corpus);
         let rng = &mut partita_generator::random(common.seed, &format!("steering {number}"));
-        let (mut steered, is_futile) = self.steering.steer(plan.clone(), common, &corpus.cases, rng);
+        let (steered, is_futile) = self.steering.steer(plan.clone(), common, &corpus.cases, rng);
         if is_futile && may_skip {
             return false;
         }
+        let mut steered = without_trigger(steered, common, (&self.hunt.suppressions, *number), rng);
         let suppressed = self.hunt.suppressions.iter().flat_map(|it| it.triggers());
         if suppressed
             .chain(
@@ -461,6 +462,11 @@ impl Hunting<'_> {
         schedule
             .variables
             .retain(|it| !lost.contains(&Need::Variable(it.clone())));
+        for gained in steered.variables.iter().filter(|it| !plan.variables.contains(it)) {
+            let name = variables::split(gained).0;
+            schedule.variables.retain(|it| variables::split(it).0 != name);
+            schedule.variables.push(gained.clone());
+        }
         schedule
             .faults
             .retain(|it| !lost.contains(&Need::Fault(it.fault.clone())));

@@ -15,6 +15,7 @@ use super::{FAULTS, Hunt, TAG};
 use crate::plan::{Plan, RunRequest};
 use crate::run::lock;
 use crate::search::driver::Driver;
+use crate::search::host::claims::{self, Claim};
 use crate::search::host::search::{HostSearch, Totals};
 use crate::search::host::{Hosted, promises};
 use crate::search::tally::Tally;
@@ -37,6 +38,7 @@ pub(crate) struct Simulated {
     pub(crate) reason: String,
     pub(crate) not_tested: Vec<String>,
     pub(crate) warning: Option<String>,
+    pub(crate) suppressions: Vec<Claim>,
 }
 
 impl Simulated {
@@ -49,7 +51,8 @@ impl Simulated {
         let warning = self.warning.iter().map(|it| format!("  {it}\n"));
         let operations = counted(self.operations, "operation");
         format!(
-            "  simulated: {seeds}, with {elections} and {operations}\n{}",
+            "  simulated: {seeds}, with {elections} and {operations}\n{}{}",
+            claims::text(&self.suppressions),
             String::from_iter(gaps.chain(warning))
         )
     }
@@ -102,6 +105,15 @@ pub(crate) fn hosted(plan: &Plan, varies_nodes: bool) -> anyhow::Result<HostUse>
     }
 }
 
+/// The scenario of an earlier finding. If it goes differently now, the finding is sought further only as long as that is open.
+fn scenario_of(case: &Case) -> Option<Scenario> {
+    let mut scenario: Scenario = serde_json::from_str(&case.saved_plan).ok()?;
+    let is_open = case.known.is_none() && !case.is_probably_fixed();
+    let shown = scenario.host.as_mut()?.shown.get_or_insert_default();
+    shown.symptom = is_open.then(|| case.symptom.clone());
+    Some(scenario)
+}
+
 /// What a hunt had before its simulation. The totals of that are added to it anew each time.
 struct Before {
     cases: Vec<Case>,
@@ -147,8 +159,10 @@ impl Hunt {
         );
         let first = u64::from(partita_generator::random(self.plan.seed, &night).random::<u32>()) << 16;
         let earlier = corpus.cases.iter().filter(|it| it.is_simulated);
-        let earlier = earlier.filter_map(|it| serde_json::from_str::<Scenario>(&it.saved_plan).ok());
-        let scenarios = earlier.map(|it| hosted.adopt(it)).collect();
+        let scenarios = earlier
+            .filter_map(scenario_of)
+            .map(|it| hosted.adopt(it))
+            .collect();
         let before = Before {
             cases: corpus.cases.clone(),
             found: corpus.found.clone(),
@@ -205,6 +219,7 @@ impl Hunt {
             reason,
             not_tested: totals.gaps(),
             warning: totals.repeat_warning(),
+            suppressions: totals.claims.clone(),
         });
         let corpus = &mut self.dir.corpus;
         corpus.seconds = before.seconds + budget.began.elapsed().as_secs_f64();

@@ -2,6 +2,8 @@
 //!
 //! A run that has all that a case needs loses one of those things, drawn anew each time. So another bug that shares some of the
 //! needs is still found. The more of its chances a case takes, the fewer it gets: a rare one is hardly avoided.
+//!
+//! A share of the runs also [lacks the trigger](without_trigger) of a suppression, whether or not that has matched.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,12 +14,16 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use crate::judge::violations::causes;
-use crate::plan::{Plan, failpoints, is_crash};
+use crate::plan::{Plan, failpoints, is_crash, variables};
 use crate::triage::Case;
-use crate::triage::trigger::{Need, Trigger, with_milder, with_milder_faults};
+use crate::triage::known::Suppression;
+use crate::triage::trigger::{Need, Trigger, defaults, with_milder, with_milder_faults};
 
 /// A run that shows a case again weighs as much as so many that had its needs, and did not.
 const COST_OF_A_REPEAT: u32 = 6;
+
+/// One run in so many lacks the trigger of a suppression.
+const WITHOUT_TRIGGER_ONE_IN: u64 = 4;
 
 /// Steering starts afresh when a hunt is resumed, since a bug may have been mended meanwhile.
 #[derive(Default)]
@@ -58,6 +64,73 @@ pub(super) fn with_aimed_crashes(plan: Plan) -> Plan {
     Plan::of(request).unwrap_or(plan)
 }
 
+/// The run with this number, in which the suppression whose turn it is can't hide its symptom, and nor can another. `common` has what the
+/// user has asked for, which stays.
+pub(super) fn without_trigger(
+    mut plan: Plan,
+    common: &Plan,
+    (suppressions, number): (&[Suppression], u64),
+    rng: &mut Random,
+) -> Plan {
+    let tested = Vec::from_iter(suppressions.iter().filter(|it| it.triggers().next().is_some()));
+    let turn = (number / WITHOUT_TRIGGER_ONE_IN) as usize;
+    // Test cases draw their own needs, and shrinking tells their bugs apart.
+    if number % WITHOUT_TRIGGER_ONE_IN != WITHOUT_TRIGGER_ONE_IN - 1
+        || tested.is_empty()
+        || plan.has_test_cases()
+    {
+        return plan;
+    }
+    let own = tested[turn % tested.len()];
+    let triggers = tested
+        .iter()
+        .filter(|it| it.has_symptoms_of(own))
+        .flat_map(|it| it.triggers());
+    // A plan does not tell which roles, voters and calls to the disk its run will meet.
+    let is_planned = |it: &Need| !it.is_failpoint() && !matches!(it, Need::Voters(_));
+    let triggers =
+        Vec::from_iter(triggers.map(|it| Vec::from_iter(it.iter().map(Need::unaimed).filter(is_planned))));
+    // Another value may fit a trigger that has had its turn.
+    for needs in triggers.iter().chain(&triggers) {
+        let widest = plan.widest_trigger();
+        let has = &with_milder(&widest) | &defaults(plan.target.facts().variables, &widest);
+        let needs = Vec::from_iter(
+            needs
+                .iter()
+                .filter(|it| may_drop(it, common))
+                .filter(|_| needs.iter().all(|it| has.contains(it))),
+        );
+        if let Some(need) = needs.choose(rng) {
+            plan = without(plan, need, rng);
+        }
+    }
+    plan
+}
+
+fn may_drop(need: &Need, common: &Plan) -> bool {
+    match need {
+        Need::Variable(it) => !common.variables.contains(it),
+        Need::LargeValues => common.value_size.is_none(),
+        _ => true,
+    }
+}
+
+/// A variable gets back its first value, or leaves that for another.
+fn without(plan: Plan, need: &Need, rng: &mut Random) -> Plan {
+    let (mut request, text) = (plan.to_request(), need.to_string());
+    let (name, value) = variables::split(&text);
+    let mut own = plan.target.facts().variables.iter();
+    let first = own.find(|it| matches!(need, Need::Variable(_)) && it.name == name && it.values[0] == value);
+    match first.and_then(|it| it.values[1..].choose(rng)) {
+        Some(other) => {
+            request.variables.retain(|it| variables::split(it).0 != name);
+            request.variables.push(format!("{name}={other}"));
+        }
+        None => plan.keep_only(&mut request, &plan.all_but(need)),
+    }
+    Plan::of(request).unwrap_or(plan)
+}
+
 impl Steering {
     pub(super) fn showed(&mut self, plan: &Plan, at: usize, case: &Case) {
         // A wrong step that ends no run and hides nothing is not worth avoiding. Its faults may be those that another bug needs.
@@ -92,11 +165,6 @@ impl Steering {
         cases: &[Case],
         rng: &mut Random,
     ) -> (Plan, bool) {
-        let may_drop = |need: &&Need| match need {
-            Need::Variable(it) => !common.variables.contains(it),
-            Need::LargeValues => common.value_size.is_none(),
-            _ => true,
-        };
         let (mut is_futile, mut chances) = (false, BTreeMap::new());
         // What the fewest needs lose may do for the others too.
         let mut avoided = Vec::from_iter(&self.avoided);
@@ -111,16 +179,14 @@ impl Steering {
             if *chances.entry(at).or_insert_with(chance) || !can_show(&plan, avoided) {
                 continue;
             }
-            let trigger = Vec::from_iter(avoided.1.iter().filter(may_drop));
+            let trigger = Vec::from_iter(avoided.1.iter().filter(|it| may_drop(it, common)));
             // More bugs share a fault than a call.
             let Ok(need) = trigger.choose_weighted(rng, |it| if it.is_of_load() { 4 } else { 1 }) else {
                 // A telling symptom is not mistaken for another one in the same run.
                 is_futile |= repeats > 0 && !cases[at].is_telling;
                 continue;
             };
-            let mut request = plan.to_request();
-            plan.keep_only(&mut request, &plan.all_but(need));
-            plan = Plan::of(request).unwrap_or(plan);
+            plan = without(plan, need, rng);
         }
         (plan, is_futile)
     }
@@ -172,6 +238,27 @@ mod tests {
         assert_eq!(
             faults(3),
             ["pause false", "power-cut false", "restart-storm false"]
+        );
+    }
+
+    #[test]
+    fn each_suppression_has_runs_without_its_trigger() {
+        let plan = asked("raft --nemesis kill,pause --time-limit 20s").unwrap();
+        let known = "[[known]]\nfamily = 'lost'\nneeds = ['kill:leader', 'voters<=2']\n[[known]]\nfamily = 'stale'\nneeds = ['pause']";
+        let (known, rng) = (
+            crate::sample_cases::read(known).unwrap(),
+            &mut partita_generator::random(1, ""),
+        );
+        let has =
+            |number| listed(&without_trigger(plan.clone(), &plan, (&known, number), rng).widest_trigger());
+        assert_eq!(
+            [2, 3, 4, 7].map(has),
+            [
+                "cas(), kill, pause",
+                "cas(), pause, restart",
+                "cas(), kill, pause",
+                "cas(), kill"
+            ]
         );
     }
 

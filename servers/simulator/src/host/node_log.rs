@@ -38,6 +38,8 @@ pub enum Seen {
 #[derive(Default)]
 pub(crate) struct NodeLog {
     pub(crate) entries: Vec<NodeEntry>,
+    /// See [`HostRun::voters`](crate::HostRun::voters).
+    pub(crate) voters: BTreeMap<usize, Time>,
     /// Of each node that is up and has given a status.
     latest: BTreeMap<NodeId, Latest>,
     next_poll: Time,

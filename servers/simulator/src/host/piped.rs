@@ -443,6 +443,10 @@ impl Cluster<Piped<'_>> {
         let Some(node) = self.nodes.get_mut(&id) else {
             return;
         };
+        // A node that catches up passes through the members of the past.
+        if status.role == Role::Leader && !members.voters.is_empty() {
+            (self.host.node_log.voters.entry(members.voters.len())).or_insert(self.now);
+        }
         let earlier = std::mem::replace(&mut node.hosted.members, members);
         let is_reconfigured = !earlier.voters.is_empty() && earlier != node.hosted.members;
         let before = node.status;

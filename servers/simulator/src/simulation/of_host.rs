@@ -1,5 +1,7 @@
 //! Simulates the nodes of a user's host. The run only records, and the caller judges its calls and its trace.
 
+use std::collections::BTreeMap;
+
 use partita_protocols::NodeId;
 use rand::RngExt;
 
@@ -51,6 +53,8 @@ pub struct HostRun {
     pub calls: Vec<Call>,
     /// The starts, statuses and exits of the nodes, in the order of time.
     pub nodes: Vec<NodeEntry>,
+    /// For each number of voters that a leader has reported: when one first did, in simulated microseconds.
+    pub voters: BTreeMap<usize, u64>,
     /// How many writes the nodes have begun.
     pub writes: u64,
     /// The bare majority with which the recovery has begun; empty if it had none.
@@ -138,6 +142,7 @@ pub fn simulate_host(
         faults,
         calls: host.calls,
         nodes: host.node_log.entries,
+        voters: host.node_log.voters,
         writes: host.writes,
         majority,
         returned_us,

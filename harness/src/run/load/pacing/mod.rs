@@ -15,7 +15,7 @@ use anyhow::Context;
 use partita_generator::faults::PlannedFault;
 use partita_generator::guided_faults::Change;
 use partita_generator::pace::Pace;
-use partita_history::{FaultOutcome, FaultPhase, FaultValue};
+use partita_history::FaultValue;
 use partita_nemesis::fault::ClusterObserver as _;
 use partita_nemesis::schedule::{self, ScheduleError};
 use tokio::sync::{mpsc, watch};
@@ -316,7 +316,7 @@ impl<'a> FaultDriver<'a> {
         let (record, injections) = (Arc::clone(&self.nemesis.sink), self.injections.0.clone());
         let nemesis = schedule::Nemesis {
             sink: Arc::new(move |name, value| {
-                if value.phase == FaultPhase::Injected && value.outcome != Some(FaultOutcome::Skipped) {
+                if value.has_hit() {
                     // Nobody listens once the load has ended.
                     let _ = injections.send((position, value.clone()));
                 }

@@ -5,15 +5,22 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Instant;
 
+use partita_simulator::Scenario;
 use partita_stored_run::RunFile;
 
 use super::{HostSearch, Searched, Totals};
 use crate::os::jobs::{self, Job};
 use crate::search::host::seed::{Judged, Runner};
-use crate::search::host::{shrink, store};
+use crate::search::host::shrink::{self, Trials};
+use crate::search::host::{store, trigger};
 use crate::simulate::run_directory::RunDirectory;
 use crate::simulate::scenario_file;
+use crate::triage::trigger::{Trigger, with_milder, without_milder};
 use crate::triage::{Case, Shrank};
+
+/// So many seeds of a finding are kept, to see whether its trigger explains them. So many of the others are shrunk to variants.
+const SIGHTINGS_MAX: usize = 64;
+const SHRUNK_VARIANTS_MAX: usize = 4;
 
 /// By the position of their cases.
 pub(super) type Examples = BTreeMap<usize, Example>;
@@ -24,7 +31,11 @@ pub(super) struct Example {
     case: Case,
     /// The stored run, unless the disk has refused it.
     directory: Option<RunDirectory>,
+    sightings: Sightings,
 }
+
+/// The first seeds with a finding: all that each had until then, and its scenario.
+type Sightings = (Vec<Trigger>, Vec<Scenario>);
 
 /// What has come of storing a run. The error may have left it without a report, or without a directory.
 struct Stored {
@@ -50,7 +61,7 @@ impl HostSearch<'_> {
             let Some(at) = case.among(&totals.cases) else {
                 continue;
             };
-            let judged = Arc::clone(&judged);
+            let (sighting, judged) = ((case.had(), judged.scenario.clone()), Arc::clone(&judged));
             match examples.entry(at) {
                 Entry::Occupied(old) if size(&case) < size(&old.get().case) => {
                     let old = old.into_mut();
@@ -66,9 +77,16 @@ impl HostSearch<'_> {
                         judged,
                         case,
                         directory: stored.directory,
+                        sightings: Sightings::default(),
                     });
                     results.push(stored.written);
                 }
+            }
+            if let Some(it) = examples
+                .get_mut(&at)
+                .filter(|it| it.sightings.0.len() < SIGHTINGS_MAX)
+            {
+                it.sightings.extend([sighting]);
             }
         }
         if !results.is_empty() {
@@ -80,15 +98,18 @@ impl HostSearch<'_> {
     /// Repeats and shrinks the example of each case that fails, and replaces its stored run. Returns the directories.
     pub(crate) fn shrink_examples(&self, searched: &mut Searched) -> Vec<RunDirectory> {
         let (Searched { totals, examples, .. }, began) = (searched, Instant::now());
-        let tasks = Vec::from_iter(
-            examples
-                .iter()
-                .map(|(&at, it)| (at, Arc::clone(&it.judged), it.case.clone())),
-        );
-        let shrink = |(at, judged, case), job: &Job<_>| {
+        let tasks = Vec::from_iter(examples.iter_mut().map(|(&at, it)| {
+            (
+                at,
+                Arc::clone(&it.judged),
+                it.case.clone(),
+                std::mem::take(&mut it.sightings),
+            )
+        }));
+        let shrink = |(at, judged, case, sightings), job: &Job<_>| {
             let until = (self.all_shrink_time).min(began.elapsed().saturating_add(self.shrink_time));
             let is_over = || began.elapsed() >= until || (self.driver.is_interrupted)();
-            let (case, judged) = self.shrunk(judged, case, &is_over);
+            let (case, judged) = self.shrunk(judged, case, &sightings, &is_over);
             job.send((at, self.store(&judged, case)));
         };
         let take = |stored: Option<(usize, Stored)>| {
@@ -126,13 +147,17 @@ impl HostSearch<'_> {
     }
 
     /// The smallest run with this finding that there is time for, with its messages and logs if the host repeats it.
-    fn shrunk(&self, first: Arc<Judged>, case: Case, is_over: &dyn Fn() -> bool) -> (Case, Arc<Judged>) {
+    fn shrunk(
+        &self,
+        first: Arc<Judged>,
+        case: Case,
+        sightings: &Sightings,
+        is_over: &dyn Fn() -> bool,
+    ) -> (Case, Arc<Judged>) {
         jobs::own_processors()(0);
         let mut runner = Runner::new(self.hosted);
-        let with_case = |judged: Judged| {
-            let mut cases = judged.cases(self.hosted).into_iter();
-            Some((cases.find(|it| it.signature == case.signature)?, Arc::new(judged)))
-        };
+        let signature = &case.signature.clone();
+        let with_case = |judged: Judged| Some((judged.case(self.hosted, signature)?, Arc::new(judged)));
         // A host that has hung is not asked to do so again.
         if first.error.is_some() {
             return (case, first);
@@ -145,33 +170,36 @@ impl HostSearch<'_> {
         if is_over() {
             return whole;
         }
-        let small = shrink::shrink(&mut runner, &first.scenario, &case.signature, is_over);
-        let Some((case, judged)) = runner.replay(&small, true).ok().and_then(with_case) else {
+        let trials = Trials::new(self.hosted, signature, is_over);
+        let small = shrink::shrink(&trials, &first.scenario);
+        let Some((mut case, judged)) = runner.replay(&small, true).ok().and_then(with_case) else {
             return whole;
         };
-        let mut steps = shrink::steps(&judged.scenario);
-        if is_over() {
-            steps = vec![format!(
-                "{}; the time for shrinking ran out, and `partita shrink RUN` goes on",
-                steps[0]
-            )];
+        (case.steps, case.was_shrunk) = (shrink::steps(&judged.scenario), true);
+        match trigger::of(&trials, &small, &whole.0.had(), &sightings.0) {
+            Some((trigger, others)) => {
+                case.circumstances =
+                    without_milder(&(&(&case.had() - &case.defaults) - &with_milder(&trigger)));
+                (case.trigger, case.shrank) = (trigger, Shrank::Fully);
+                others.into_iter().for_each(|it| case.add_variant(it));
+                add_variants(&trials, &mut case, sightings);
+            }
+            None if is_over() => {
+                let size = &case.steps[0];
+                case.steps = vec![format!(
+                    "{size}; the time for shrinking ran out, and `partita shrink RUN` goes on"
+                )];
+            }
+            None => {}
         }
-        let was_shrunk = true;
-        (
-            Case {
-                steps,
-                was_shrunk,
-                ..case
-            },
-            judged,
-        )
+        (case, judged)
     }
 
     fn store(&self, judged: &Judged, mut case: Case) -> Stored {
         let (name, mut directory) = (&self.hosted.host.name, None);
         let name = self.tag.map_or(name.clone(), |tag| format!("{tag}-{name}"));
         let mut write = || {
-            case.saved_plan = scenario_file::text(&judged.scenario)?;
+            case.saved_plan = scenario_file::text(&judged.scenario_showing(Some(&case)))?;
             let directory = directory.insert(RunDirectory::create(None, self.runs, &name)?);
             store::write(self.hosted, judged, Some(&case), directory).map(drop)
         };
@@ -186,6 +214,23 @@ impl HostSearch<'_> {
             directory,
             written,
         }
+    }
+}
+
+/// Shrinks seeds that had the finding's symptom without its trigger. They may be of another bug.
+fn add_variants(trials: &Trials<'_>, case: &mut Case, (had, scenarios): &Sightings) {
+    let mut sightings = had.iter().zip(scenarios);
+    for _ in 0..SHRUNK_VARIANTS_MAX {
+        let proved = sightings
+            .find(|it| !case.explains(it.0))
+            .and_then(|(whole, scenario)| trigger::of(trials, &shrink::shrink(trials, scenario), whole, had));
+        let Some((trigger, others)) = proved else {
+            return;
+        };
+        [trigger]
+            .into_iter()
+            .chain(others)
+            .for_each(|it| case.add_variant(it));
     }
 }
 

@@ -1,0 +1,38 @@
+//! What a real run had that its plan does not tell: the roles of the victims, and few voters. The same suppressions then hold as in a simulation.
+
+use std::path::Path;
+
+use partita_stored_run::RunFile;
+use partita_stored_run::node_record::{Event, LEADER, NodeRecord};
+
+use crate::os::files;
+use crate::plan::Plan;
+use crate::triage::trigger::{Need, Trigger, victims};
+
+/// Each need with its time.
+pub(super) struct Circumstances(Vec<(u64, Need)>);
+
+impl Circumstances {
+    /// What can't be read is left out, so that a suppression which names it does not match.
+    pub(super) fn read(run: &Path, plan: &Plan) -> Circumstances {
+        let lines = files::read(&RunFile::Faults.of(run)).unwrap_or_default();
+        let faults = partita_history::jsonl::read(lines.as_bytes(), false).map(|it| it.faults);
+        let of_faults = faults.into_iter().flatten().flat_map(|event| {
+            let needs = victims(&event.f, &event.value).into_iter();
+            needs.map(move |it| (event.value.started, it))
+        });
+        let entries = NodeRecord::read(run).into_iter().flat_map(|it| it.entries);
+        let members = entries.filter_map(|it| match it.event {
+            Event::Status(status) if status.role == LEADER => Some((it.time, status.members?.len())),
+            _ => None,
+        });
+        let counts = members.chain([(0, plan.nodes.len())]);
+        let of_voters = counts.filter_map(|(time, count)| Some((time, Need::of_voters(count)?)));
+        Circumstances(of_faults.chain(of_voters).collect())
+    }
+
+    pub(super) fn until(&self, time: Option<u64>) -> Trigger {
+        let so_far = self.0.iter().filter(|it| time.is_none_or(|time| it.0 <= time));
+        so_far.map(|it| it.1.clone()).collect()
+    }
+}

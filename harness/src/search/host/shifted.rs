@@ -1,0 +1,76 @@
+//! A scenario is a list of times, so any change of a library shifts it. That it passes then shows no fix, and this looks further.
+
+use partita_history::printable;
+use partita_simulator::{HostScenario, Scenario};
+
+use super::seed::{Further, Judged, Runner};
+use super::shrink::neighbours;
+use crate::text::units::counted;
+use crate::triage::Case;
+
+/// So many tries find, 19 times in 20, a bug that comes in one of 20.
+const TRIES: usize = 60;
+
+/// Looks for the finding of a `stored` scenario whose run has gone differently, and has had other `cases` or none. It tries other seeds
+/// of that scenario, and new seeds with its variables. Returns the run that has ended that, or else says what the passes are worth.
+///
+/// # Errors
+/// When the host can't be started again.
+pub(super) fn seek(
+    runner: &mut Runner<'_>,
+    stored: &Scenario,
+    (judged, cases): (&Judged, &[Case]),
+    is_over: &dyn Fn() -> bool,
+) -> anyhow::Result<(Vec<Further>, Option<String>)> {
+    let (hosted, Some(host)) = (runner.hosted, &stored.host) else {
+        return Ok(Default::default());
+    };
+    let symptom = host.shown.as_ref().and_then(|it| it.symptom.as_ref());
+    let has_come = |symptom: &String| cases.iter().any(|it| it.symptom == *symptom);
+    let is_shifted = match &host.shown {
+        Some(shown) => shown.fingerprint != judged.fingerprint() && symptom.is_some_and(|it| !has_come(it)),
+        // It does not say how it went. Only that of a finding was shrunk, and so has its requests fixed.
+        None => stored.turns.is_some(),
+    };
+    if !is_shifted || judged.error.is_some() {
+        return Ok(Default::default());
+    }
+    let (mut found, mut runs) = (Vec::new(), 0);
+    let others = neighbours(stored).skip(1).take(TRIES);
+    for (other, draws) in others.flat_map(|it| [(it.clone(), false), (it, true)]) {
+        if is_over() {
+            break;
+        }
+        let other = match draws {
+            true => runner.drawing(&with_variables(hosted.draw(other.seed), host), false)?,
+            false => runner.replay(&other, false)?,
+        };
+        runs += 1;
+        let is_sought =
+            |it: &Case| symptom.map_or(!has_come(&it.symptom) && !draws, |own| *own == it.symptom);
+        let case = other
+            .cases(hosted)
+            .into_iter()
+            .find(|it| it.fails() && is_sought(it));
+        if case.is_some() || other.error.is_some() {
+            found.push((case, other));
+            break;
+        }
+    }
+    let runs = counted(runs, "further run");
+    let warning = found.is_empty().then(|| match symptom {
+        Some(symptom) => format!(
+            "the scenario went differently, and `{}` came in none of {runs} with its faults or its variables. A rare bug may remain, so hunt until it is probably fixed",
+            printable(symptom)
+        ),
+        None => format!("the scenario does not name its finding, and {runs} with its faults or its variables showed no other. That proves no fix"),
+    });
+    Ok((found, warning))
+}
+
+fn with_variables(mut scenario: Scenario, of: &HostScenario) -> Scenario {
+    if let Some(host) = &mut scenario.host {
+        host.variables.clone_from(&of.variables);
+    }
+    scenario
+}
