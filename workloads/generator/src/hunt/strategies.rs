@@ -8,7 +8,7 @@ use rand::RngExt;
 use super::random_schedule::{self, EarlierRuns};
 use super::search_space::{Focus, Schedule, SearchSpace};
 use super::strategy_schedule::{Charge, StrategySchedule};
-use super::turns::{Share, Turn};
+use super::turns::{SLOW_ELECTION_MS, Share, Turn};
 use super::waste::RARER;
 use super::{application_schedules as application, churn_schedules as churn, disk_schedules as disk};
 use super::{
@@ -25,8 +25,7 @@ use crate::{Random, random};
 const ELECTIONS_A_LOAD: u64 = 10;
 /// Faults can't be timed on a finer scale.
 const ELECTION_MS_MIN: u64 = 200;
-/// From this time for an election on, most runs and steps take about so many times as long as usual.
-pub(super) const SLOW_ELECTION_MS: u64 = 3_000;
+/// Where elections are slow, most runs and steps take about so many times as long as usual.
 const SLOWDOWN: u64 = 3;
 const RANDOM: &str = "random";
 const TEST_CASES: &str = "lives";

@@ -9,6 +9,8 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use super::search_space::{Schedule, SearchSpace};
 use crate::random;
 
+/// An election that takes this long is slow.
+pub(super) const SLOW_ELECTION_MS: u64 = 3_000;
 /// A variable that changes has at most so many values in a run.
 const CHANGES_MAX: usize = 4;
 
