@@ -71,7 +71,8 @@ pub fn crash_template(message: &str) -> Option<String> {
 /// Whether a [crash's template](crash_template) has the words of a `stored` one, which may have kept more of its values.
 pub fn has_words_of(template: &str, stored: &str) -> bool {
     let words = |text: &str| {
-        let words = text.split(|c: char| !c.is_alphanumeric());
+        // Two assertions may differ only in their comparison.
+        let words = text.split(|c: char| !c.is_alphanumeric() && !"<>=!".contains(c));
         Vec::from_iter(words.filter(|it| !it.is_empty()).map(str::to_owned))
     };
     words(template) == words(&without_values(stored))
@@ -182,6 +183,7 @@ mod tests {
                 assert!(has_words_of(expected, &error_template(message).unwrap()));
             }
         }
+        assert!(!has_words_of("failed: a < b", "failed: a > b"));
         assert_eq!(crash_template("among ['a', 'b']").unwrap(), "among [#]");
         assert!(has_words_of("among [#]", "among # #") && !has_words_of("among [#]", "not among # #"));
     }
