@@ -37,8 +37,8 @@ const TRUNCATION_ONE_IN: u32 = 3;
 const STRUCK_MS: u64 = 10;
 /// After a step whose source has left, the next source leaves only one time in so many. A node that is never left to catch up decides nothing.
 const SECOND_DESERTION_ONE_IN: u32 = 4;
-/// A slow election costs as much as several catch-ups or restarts, and so many steps after each keep the leader.
-const SAME_LEADER_STEPS: u64 = 5;
+/// A slow election costs as much as several catch-ups or restarts, and so many [short absences](Relay::break_off) follow each.
+const SHORT_ABSENCES: u64 = 5;
 /// One node in so many leaves by a restart. That costs far more than a cut.
 const RESTART_ONE_IN: u32 = 8;
 /// A client gives up after an election, within these bounds. A step can't end while all clients wait for a leader that has left.
@@ -157,6 +157,29 @@ impl<'s> Relay<'s> {
         self.faults.push(PlannedFault { settings, ..fault });
         Some(())
     }
+
+    /// Brings all nodes back, and breaks off the catch-up of one, and again when it resumes. Then the last `count` that have returned, which are followers, leave again.
+    ///
+    /// No node stays away meanwhile. If the catch-up were slow, it would begin an election at its return, and so make the next one slow.
+    fn break_off(&mut self, ways: &[&PossibleFault], healing: Healing, count: usize) -> Option<()> {
+        let returning = std::mem::take(&mut self.away);
+        returning.iter().for_each(|it| self.bring_back(it, healing));
+        if let Some(victim) = returning.iter().find(|it| is_cut(it.way)) {
+            // The first calls of a node that restarts are no catch-up, so only a cut can be followed up.
+            let cuts = Vec::from_iter(ways.iter().copied().filter(|it| is_cut(it)));
+            for ways in [&cuts, ways] {
+                self.strike(victim.node, ways, Some(Healing::CaughtUp));
+                self.now_ms += STRUCK_MS;
+            }
+        }
+        self.now_ms += STRUCK_MS;
+        for _ in 0..count {
+            let absence = self.take_away(self.present.last()?, false)?;
+            self.away.push(absence);
+        }
+        self.now_ms += SERVICE_MS;
+        Some(())
+    }
 }
 
 pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option<Schedule> {
@@ -183,34 +206,30 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         faults: Vec::new(),
     };
     relay.present.shuffle(relay.rng);
-    while relay.away.len() < (nodes - 1) / 2 {
+    let minority = (nodes - 1) / 2;
+    while relay.away.len() < minority {
         let absence = relay.take_away(relay.present[0], true)?;
         relay.away.push(absence);
     }
     // The first cut may depose the leader, and nothing waits for the election.
     relay.now_ms += turn.election_ms + SERVICE_MS;
     let (mut newest, mut is_deserted, mut healing) = (relay.present[0], false, Healing::CaughtUp);
-    let same_leader_steps = if relay.has_slow_elections {
-        SAME_LEADER_STEPS
-    } else {
-        0
-    };
-    // How many of the next steps keep the leader.
-    let mut ahead = 0;
-    for _ in 0..STEPS {
-        // The node that has just caught up is a follower.
-        let keeps_leader = ahead > 0;
-        ahead = if keeps_leader {
-            ahead - 1
-        } else {
-            same_leader_steps
+    for step in 0..STEPS {
+        // Where elections are slow, a round has one election, the short absences, and a step whose source stays until it has struck.
+        let in_round = u64::from(relay.has_slow_elections) * step % (SHORT_ABSENCES + 2);
+        if (1..=SHORT_ABSENCES).contains(&in_round) {
+            let count = if in_round == SHORT_ABSENCES { minority } else { 1 };
+            relay.break_off(&interruptions, healing, count)?;
+            healing = Healing::CaughtUp;
+            continue;
+        }
+        let keeps_leader = in_round > 0;
+        let mut leaving = match keeps_leader {
+            true => relay.present[relay.present.len() - minority..].to_vec(),
+            false => Vec::from_iter(relay.present.iter().copied().filter(|it| *it != newest)),
         };
-        let leaves = |node: &&str| (*node == newest) == keeps_leader;
-        let mut leaving = Vec::from_iter(relay.present.iter().copied().filter(leaves));
         leaving.shuffle(relay.rng);
         relay.away.shuffle(relay.rng);
-        // The same two followers take turns, before either has been cut off for long.
-        relay.away.sort_by_key(|it| keeps_leader && !is_cut(it.way));
         // If all others leave, the newest node is the only one that has the latest writes.
         let count = if is_deserted || relay.rng.random() {
             leaving.len()
@@ -229,7 +248,7 @@ pub(super) fn draw(rng: &mut Random, space: &SearchSpace, turn: &Turn) -> Option
         let victim = returning.iter().find(|it| is_cut(it.way));
         newest = victim.or(returning.first())?.node;
         is_deserted = victim.is_some()
-            && ahead == 0
+            && keeps_leader == relay.has_slow_elections
             && (!is_deserted || relay.rng.random_ratio(1, SECOND_DESERTION_ONE_IN))
             && relay.strike(newest, &strikes, None).is_some();
         if victim.is_some() && !is_deserted {
@@ -316,28 +335,34 @@ mod tests {
     }
 
     #[test]
-    fn where_elections_are_slow_the_node_that_has_caught_up_leaves_again_in_five_steps_of_six() {
-        let percent = |election_ms| {
-            let earlier = EarlierRuns {
-                election_ms: Some(election_ms),
-                ..EarlierRuns::default()
-            };
-            let space = with_majorities();
-            let relays = runs(&earlier, &space, 60).filter(|it| it.strategy.as_deref() == Some("relay"));
-            let (mut again, mut steps) = (0, 0);
-            for schedule in relays.filter(|it| it.nodes == 3) {
-                let absences = schedule
-                    .faults
-                    .iter()
-                    .filter(|it| it.settings.text(SETTING).is_none());
-                for three in Vec::from_iter(absences).windows(3) {
-                    again += u64::from(three[0].shape == three[2].shape);
-                    steps += 1;
+    fn where_elections_are_slow_most_catch_ups_are_broken_off_with_all_nodes_present() {
+        let earlier = EarlierRuns {
+            election_ms: Some(5_000),
+            ..EarlierRuns::default()
+        };
+        let space = with_majorities();
+        let (mut with_all, mut deserted, mut strikes) = (0, 0, 0);
+        for schedule in runs(&earlier, &space, 60).filter(|it| it.strategy.as_deref() == Some("relay")) {
+            let minority = (schedule.nodes - 1) / 2;
+            for fault in &schedule.faults {
+                let away = away_at(&schedule, fault.at_ms);
+                assert!(away.len() <= minority, "{schedule:?}");
+                if fault.settings.text(SETTING).is_none() {
+                    continue;
+                }
+                strikes += 1;
+                with_all += usize::from(away.is_empty());
+                if Healing::of(&fault.settings).is_none() {
+                    let next = away_at(&schedule, fault.at_ms + fault.for_ms);
+                    assert!(away.len() == minority && next.is_disjoint(&away), "{schedule:?}");
+                    deserted += 1;
                 }
             }
-            100 * again / steps
-        };
-        assert_eq!((percent(2_900), percent(5_000)), (0, 86));
+        }
+        assert!(
+            2 * with_all > strikes && 16 * deserted > strikes,
+            "{with_all} {deserted} {strikes}"
+        );
     }
 
     #[test]
