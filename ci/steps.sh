@@ -31,7 +31,9 @@ beside() {
 when_idle() {
     # A download may then get no processor for a while.
     export CARGO_HTTP_TIMEOUT=300 PIP_TIMEOUT=300
-    chrt --idle --pid 0 $BASHPID || renice -n 19 -p $BASHPID
+    # The tests take the time of nice processes for spare time.
+    renice -n 19 -p $BASHPID
+    chrt --idle --pid 0 $BASHPID || true
     "$@"
 }
 

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[2]
-# As many as `support::turn` lets run, whose limit holds only within a process.
+# The most that `turns::turn` lets run, whose limit holds only within a process.
 AT_A_TIME = 7
 
 

@@ -115,6 +115,7 @@ mod stored_simulations;
 mod support;
 mod traces;
 mod transactions;
+mod turns;
 mod twins;
 mod unclear_answers;
 mod unpromised;

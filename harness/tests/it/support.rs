@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
-use std::sync::{Condvar, LazyLock, Mutex, OnceLock};
+use std::sync::{LazyLock, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
 pub(crate) use partita_skip::{skip_optional, skip_without};
@@ -11,6 +11,7 @@ use tokio::net::TcpSocket;
 use crate::formats::assert_documented;
 use crate::longer_runs::pass_try;
 use crate::seeds::SEEDED;
+pub(crate) use crate::turns::{small_turn, turn};
 
 /// Like [`skip_without`], for a system that CI installs with `micromamba`. A machine that has no `micromamba` may lack it.
 pub(crate) fn skip_without_installation(what: &str, is_there: bool) -> bool {
@@ -99,43 +100,6 @@ pub(crate) fn write_certificates(folder: &Path, names: &str) -> bool {
         .unwrap();
     assert!(output.status.success(), "{}", printed(&output));
     true
-}
-
-/// How many clusters can share two cores. They mostly wait.
-const AT_A_TIME: usize = 7;
-
-/// Clusters that run. A large one counts twice.
-static RUNNING: Mutex<usize> = Mutex::new(0);
-static OVER: Condvar = Condvar::new();
-
-/// Held by every test that runs a cluster.
-pub(crate) struct Turn(usize);
-
-/// Waits until another cluster may run. Those of the second tier are large: JVMs and databases need CPU to start in time.
-pub(crate) fn turn() -> Turn {
-    let is_second_tier = std::env::args().any(|word| word.ends_with("-ignored"));
-    wait_for_room(if is_second_tier { 2 } else { 1 })
-}
-
-/// Waits until another cluster may run that is small in either tier.
-pub(crate) fn small_turn() -> Turn {
-    wait_for_room(1)
-}
-
-fn wait_for_room(size: usize) -> Turn {
-    let running = RUNNING.lock().unwrap();
-    let mut running = OVER
-        .wait_while(running, |running| *running + size > AT_A_TIME)
-        .unwrap();
-    *running += size;
-    Turn(size)
-}
-
-impl Drop for Turn {
-    fn drop(&mut self) {
-        *RUNNING.lock().unwrap() -= self.0;
-        OVER.notify_all();
-    }
 }
 
 /// A free loopback port that stays reserved while the tests run. The socket that holds it does not listen, so a server can.
