@@ -28,7 +28,8 @@ pub(super) fn junit(it: &Overview<'_>) -> String {
     );
     for (target, listing) in &it.findings {
         for (_, case) in listing.groups() {
-            let (seen, consequences) = (format!("{}: {}", case.status(), case.seen()), case.consequences());
+            let seen = format!("{}: {}", case.status(), case.seen());
+            let consequences = [case.consequences(), listing.other_symptoms(case)].concat();
             let stories = [case]
                 .into_iter()
                 .chain(case.followed_in_run())

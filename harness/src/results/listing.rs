@@ -48,9 +48,45 @@ fn title(case: &Case, number: u32) -> String {
 }
 
 impl Listing<'_> {
-    /// The cases with their numbers, those that fail the night first, and among them the news.
+    /// The finding that lists a case: itself, or the first that shares its cause.
+    fn finding_of<'c>(&'c self, case: &'c Case) -> &'c Case {
+        let mut earlier = (self.cases.iter()).take_while(|it| case.is_simulated && !std::ptr::eq(*it, case));
+        (earlier.find(|it| it.shares_cause_with(case))).map_or(case, |it| self.finding_of(it))
+    }
+
+    /// A finding, and then the other symptoms of its cause.
+    fn symptoms<'c>(&'c self, finding: &'c Case) -> impl Iterator<Item = &'c Case> {
+        let others = (self.cases.iter().take_while(|_| finding.is_simulated))
+            .filter(move |it| !std::ptr::eq(*it, finding) && std::ptr::eq(self.finding_of(it), finding));
+        [finding].into_iter().chain(others)
+    }
+
+    /// A line for each other symptom of a finding's cause.
+    pub(super) fn other_symptoms(&self, finding: &Case) -> Vec<String> {
+        let line = |it: &Case| {
+            let command = self.command(it).map(|it| format!(" (`{it}`)"));
+            let line = format!(
+                "the same trigger also leads to: {}{}",
+                it.name(),
+                command.unwrap_or_default()
+            );
+            printable(&line).into_owned()
+        };
+        self.symptoms(finding).skip(1).map(line).collect()
+    }
+
+    /// The lines that suppress a finding with all its symptoms.
+    fn tables(&self, finding: &Case) -> String {
+        Vec::from_iter(self.symptoms(finding).map(|it| Suppression::of(it).table())).join("\n")
+    }
+
+    /// The findings with their numbers, those that fail the night first, and among them the news.
     pub(crate) fn groups(&self) -> impl Iterator<Item = (u32, &Case)> {
-        let mut cases = Vec::from_iter(&self.cases);
+        let mut cases = Vec::from_iter(
+            self.cases
+                .iter()
+                .filter(|it| std::ptr::eq(self.finding_of(it), *it)),
+        );
         cases.sort_by_key(|it| {
             (
                 it.known.is_some(),
@@ -142,7 +178,7 @@ impl Listing<'_> {
         if let more @ 1.. = recent.count() {
             text += &format!("and {}\n", counted(more as u64, "more finding"));
         }
-        if self.cases.iter().filter(|it| it.fails()).count() > 1 {
+        if self.groups().filter(|it| it.1.fails()).count() > 1 {
             text += "The page has the explanation and the suppression of each.\n";
         }
         if !text.is_empty() {
@@ -159,6 +195,7 @@ impl Listing<'_> {
         let report = self.report(case).map(|it| format!("report: {}", quoted(&it)));
         let lines = story
             .chain(case.consequences())
+            .chain(self.other_symptoms(case))
             .chain(report)
             .filter(|_| case.known.is_none())
             .chain(self.command(case).map(|it| format!("reproduce: {it}")))
@@ -186,7 +223,7 @@ impl Listing<'_> {
 
     fn suppressions_of<'a>(&self, failing: impl Iterator<Item = (u32, &'a Case)>) -> String {
         match String::from_iter(
-            failing.map(|(_, it)| format!("\n# {}\n{}", printable(&it.name()), Suppression::of(it).table())),
+            failing.map(|(_, it)| format!("\n# {}\n{}", printable(&it.name()), self.tables(it))),
         ) {
             none if none.is_empty() => none,
             tables => format!(
@@ -207,9 +244,9 @@ impl Listing<'_> {
                 "first_seen": case.first_seen,
                 "command": self.command_in(self.directory, case).unwrap_or_default(),
                 "report": self.report(case).unwrap_or_default(),
-                "mark": Suppression::of(case).table(),
+                "mark": self.tables(case),
                 "mark_file": self.suppressions.display().to_string(),
-                "cases": [case],
+                "cases": Vec::from_iter(self.symptoms(case)),
             })
         };
         self.groups().map(group).collect()

@@ -78,7 +78,11 @@ pub(crate) struct Row<'a> {
 impl Overview<'_> {
     /// How many of the findings that fail it are new, in brackets that follow the verdict.
     pub(crate) fn news(&self) -> String {
-        let news = news(self.findings.iter().flat_map(|(_, it)| &it.cases));
+        let news = news(
+            self.findings
+                .iter()
+                .flat_map(|(_, it)| it.groups().map(|it| it.1)),
+        );
         String::from_iter(news.map(|it| format!(" ({it})")))
     }
 

@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use crate::formats::assert_documented;
 use crate::simulated_hosts::{Sample, assert_says};
+use crate::support::{printed, until};
 
 const SENDS: &str = "if length < len(self.log):";
 
@@ -103,4 +104,98 @@ fn a_replay_that_goes_differently_seeks_its_finding_and_says_what_a_pass_is_wort
     assert_says(&sample.exits(1, replay), "AssertionError: three");
     sample.edit("node.py", &shifted, "True");
     assert_says(&sample.exits(0, replay), "came in none of 120 further runs");
+}
+
+#[test]
+fn one_raise_is_one_finding_whatever_word_it_prints_and_its_neighbour_is_another() {
+    let Some(sample) = Sample::new() else { return };
+    sample.at_request(&[
+        "draw = int(self.io.run.settings['seed']) % 4",
+        "assert request < 3 or draw > 0, 'no reply for vote'",
+        "assert request < 3, 'no handler for ' + ['', 'vote', 'append', 'ping'][draw]",
+    ]);
+    let found = sample.simulate(1, "--seeds 12 --shrink-time 0s");
+    assert_documented("partita simulate DEFINITION --json", &found);
+    let messages = failing(&found)
+        .into_iter()
+        .map(|it| it["cases"][0]["signature"]["message"].clone());
+    let mut messages = Vec::from_iter(messages);
+    messages.sort_by_key(Value::to_string);
+    assert_eq!(
+        messages,
+        [
+            "AssertionError: no handler for <word>",
+            "AssertionError: no reply for vote"
+        ]
+    );
+    let marks = String::from_iter(failing(&found).iter().map(|it| it["mark"].as_str().unwrap()));
+    fs::write(sample.file("toy.known.toml"), marks).unwrap();
+    assert!(failing(&sample.simulate(3, "--seeds 12")).is_empty());
+}
+
+#[test]
+fn two_symptoms_with_one_trigger_are_one_finding() {
+    let Some(sample) = Sample::new() else { return };
+    sample.edit("toy.toml", "sync = [1]", "sync = [1]\na = [0, 1]");
+    sample.at_request(&[
+        "if request > 2 and self.io.variables['a'] == '1':",
+        "    assert int(self.io.run.settings['seed']) % 2, 'even'",
+        "    raise KeyError(request)",
+    ]);
+    let found = sample.simulate(1, "--seeds 20 --shrink-time 10m");
+    let [finding] = failing(&found)[..] else {
+        panic!("{found}")
+    };
+    assert_eq!(finding["cases"].as_array().unwrap().len(), 2);
+    fs::write(sample.file("toy.known.toml"), finding["mark"].as_str().unwrap()).unwrap();
+    sample.simulate(0, "--seeds 20");
+}
+
+#[test]
+fn a_finding_becomes_probably_fixed_beside_a_red_one_and_the_result_says_what_stops_its_tries() {
+    let Some(sample) = Sample::new() else { return };
+    sample.at_request(&["assert request < 3, 'old'"]);
+    let night = |options: &str| {
+        let line = format!("hunt toy/toy.toml --dir hunt --time-budget 8s --shrink-time 0s{options}");
+        printed(&sample.exits(1, &line))
+    };
+    night("");
+    sample.edit(
+        "node.py",
+        "assert request < 3, 'old'",
+        "assert request < 3, 'quite another'",
+    );
+    let stopped = night("");
+    assert!(
+        stopped.contains("stops its tries: the hunt ended at another violation"),
+        "{stopped}"
+    );
+    let spoilt = night(" --keep-going");
+    assert!(
+        spoilt.contains("stops its tries: other violations spoil"),
+        "{spoilt}"
+    );
+    sample.edit("node.py", "assert request < 3, 'quite another'", "pass");
+    sample.edit("node.py", SENDS, "if False:");
+    until("it is probably fixed", || {
+        let text = night(" --keep-going");
+        (text.lines()).any(|it| it.contains("(probably fixed)") && it.contains("AssertionError: old"))
+    });
+}
+
+#[test]
+fn a_suppression_that_needs_a_fault_twice_hides_no_bug_that_needs_it_once() {
+    let Some(sample) = Sample::new() else { return };
+    sample.edit("toy.toml", "sync = [1]", "sync = [0]");
+    suppress(&sample, "check = 'history'\nneeds = ['power-cut>=2']");
+    let found = sample.simulate(1, "--seeds 40 --shrink-time 0s");
+    assert!(found["suppressions"][0]["hidden"].as_u64() > Some(0), "{found}");
+    let of_history = |it: &&Value| it["cases"][0]["signature"]["check"] == "history";
+    let new = failing(&found).into_iter().find(of_history).unwrap();
+    assert!(
+        !new["cases"][0]["circumstances"]
+            .to_string()
+            .contains("power-cut>=2"),
+        "{new}"
+    );
 }

@@ -5,6 +5,8 @@ use serde_json::Value;
 
 /// Replaces the variable parts.
 const BLANK: char = '#';
+/// Replaces a word that one `throw` was seen to vary.
+const ANY_WORD: &str = "<word>";
 /// Templates are cut off at this length.
 const CHARS_MAX: usize = 160;
 /// The members of a JSON line that say what happened, and why.
@@ -76,6 +78,22 @@ pub fn has_words_of(template: &str, stored: &str) -> bool {
         Vec::from_iter(words.filter(|it| !it.is_empty()).map(str::to_owned))
     };
     words(template) == words(&without_values(stored))
+}
+
+/// The template that [`fits`] two of one `throw`. None if they are mostly different, since a logger may throw for several callers.
+pub fn common(one: &str, other: &str) -> Option<String> {
+    let pairs = Vec::from_iter(one.split(' ').zip(other.split(' ')));
+    let is_alike = one.split(' ').count() == other.split(' ').count()
+        && 2 * pairs.iter().filter(|it| it.0 != it.1).count() <= pairs.len();
+    let words = pairs.iter().map(|it| if it.0 == it.1 { it.0 } else { ANY_WORD });
+    is_alike.then(|| Vec::from_iter(words).join(" "))
+}
+
+/// Whether a text is this [`common`] one, with any words in its gaps.
+pub fn fits(text: &str, common: &str) -> bool {
+    let mut pairs = text.split(' ').zip(common.split(' '));
+    text.split(' ').count() == common.split(' ').count()
+        && pairs.all(|(word, wanted)| word == wanted || wanted.starts_with(ANY_WORD))
 }
 
 /// A template with one blank for each list, each value after `=`, and each name that has a blank in it, such as a UUID.
@@ -186,6 +204,15 @@ mod tests {
         assert!(!has_words_of("failed: a < b", "failed: a > b"));
         assert_eq!(crash_template("among ['a', 'b']").unwrap(), "among [#]");
         assert!(has_words_of("among [#]", "among # #") && !has_words_of("among [#]", "not among # #"));
+    }
+
+    #[test]
+    fn only_messages_that_are_mostly_alike_have_a_common_one() {
+        let both = common("panic: no handler for vote", "panic: no handler for append").unwrap();
+        assert_eq!(both, "panic: no handler for <word>");
+        assert!(fits("panic: no handler for ping", &both) && !fits("panic: no reply for ping", &both));
+        assert_eq!(common("panic: no entry", "panic: term rises"), None);
+        assert_eq!(common("panic: no entry", "panic: no entry left"), None);
     }
 
     #[test]

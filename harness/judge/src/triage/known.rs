@@ -208,7 +208,7 @@ impl Suppression {
     }
 
     /// Whether, triggers aside, it matches all that the other does.
-    pub fn has_symptoms_of(&self, other: &Suppression) -> bool {
+    pub fn covers(&self, other: &Suppression) -> bool {
         let mut texts = self.texts().into_iter().zip(other.texts());
         texts.all(|(own, other)| own.is_empty() || own == other)
             && other.functions.starts_with(&self.functions)

@@ -19,8 +19,9 @@ use serde::{Deserialize, Serialize};
 
 use self::known::Suppression;
 use self::signature::Signature;
-use self::tries::Tries;
+use self::tries::{Obstacle, Tries};
 use self::trigger::{Need, Trigger, with_milder};
+use crate::text::log_templates::{common, fits};
 
 /// A case is forgotten once it has stayed away for so many nights, unless further tries can still show whether it is fixed.
 const REMEMBERED_NIGHTS: u64 = 30;
@@ -52,6 +53,9 @@ pub struct Case {
     /// If earlier versions counted it as a part of another violation: the family of that, by which their suppressions go.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub former_family: String,
+    /// For a simulated crash: the file and the line that raised it. A suppression can't name that, since any edit moves it.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub raised_at: String,
     /// Both follow from the signature, and are stored for the readers of `--json`.
     pub symptom: String,
     pub is_telling: bool,
@@ -72,6 +76,9 @@ pub struct Case {
     /// Other needs with which the test case of the example has failed too, or the variants of a simulated finding.
     #[serde(rename = "or_needs")]
     pub other_triggers: BTreeSet<Trigger>,
+    /// The symptoms that other seeds of its shrunk scenario have had.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub other_symptoms: BTreeSet<String>,
     pub shrank: Shrank,
     /// Whether shrinking was tried on its example.
     pub was_shrunk: bool,
@@ -79,6 +86,9 @@ pub struct Case {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub repeated: Option<(u64, u64)>,
     pub tries: Tries,
+    /// What has kept it from being tried in this night.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub obstacle: Option<Obstacle>,
     /// When and where it came in the run of its story.
     pub site: Site,
     /// The later violations that it can have caused. Only those in the run of its story have a site.
@@ -141,7 +151,33 @@ impl Case {
             own if it.is_simulated => own.has_symptom_of(self),
             own => own.matches(self),
         };
-        (cases.iter()).position(|it| it.known == self.known && is_as_exact(it) && takes_in(it))
+        let belongs_to = |it: &Case| is_as_exact(it) && takes_in(it) || self.common_message(it).is_some();
+        (cases.iter()).position(|it| it.known == self.known && belongs_to(it))
+    }
+
+    /// The message that stands for both, if they are crashes that one line has raised.
+    fn common_message(&self, other: &Case) -> Option<String> {
+        let (own, others) = (&self.signature, &other.signature);
+        let is_one_throw = !self.raised_at.is_empty() && self.raised_at == other.raised_at;
+        (is_one_throw && own.functions == others.functions).then(|| common(&own.message, &others.message))?
+    }
+
+    /// Gives it the message of a crash that `earlier` has seen vary, or that differs between the two.
+    pub fn widen_message(&mut self, earlier: &Case) {
+        let wider = &earlier.signature.message;
+        let kept = || (self.is_simulated && fits(&self.signature.message, wider)).then(|| wider.clone());
+        if let Some(message) = self.common_message(earlier).or_else(kept) {
+            self.signature.message = message;
+            self.symptom = self.signature.line();
+        }
+    }
+
+    /// Whether both fail, and are two symptoms of one cause: they have the same trigger, and the shrunk scenario of one has shown the other.
+    pub fn shares_cause_with(&self, other: &Case) -> bool {
+        let has_shown = |it: &Case, other: &Case| it.other_symptoms.iter().any(|it| fits(it, &other.symptom));
+        (has_shown(self, other) || has_shown(other, self))
+            && [self, other].iter().all(|it| it.fails() && it.has_trigger())
+            && (self.triggers()).any(|own| !own.is_empty() && other.triggers().any(|it| it == own))
     }
 
     /// All that its run had, with all that this includes.
@@ -172,14 +208,18 @@ impl Case {
         let old = std::mem::take(&mut cases[at]);
         let is_better = !old.has_run()
             || self.was_shrunk && !old.was_shrunk
-            || old.signature != self.signature
+            || old.signature != self.signature && self.common_message(&old).is_none()
             || self.shrank == Shrank::Fully && old.shrank != Shrank::Fully;
         let (mut example, other) = if is_better {
             (self.clone(), &old)
         } else {
             (old.clone(), &self)
         };
+        example.widen_message(other);
         example.add_names(&other.anomalies);
+        example
+            .other_symptoms
+            .extend(other.other_symptoms.iter().cloned());
         example.add_followed(&other.followed);
         // It needs no value that one of its runs did without. A crash at the start can't be shrunk, so only this tells its values.
         if example.shrank != Shrank::Fully {
@@ -354,7 +394,7 @@ pub fn end_night(cases: &mut Vec<Case>) {
         let may_learn_more = it.tries.recent_runs > 0 && it.tries.hits > 0 && !it.is_probably_fixed();
         (it.reported_as, it.tries) = (Some(it.name()), it.all_tries());
         it.absent_for = if it.recent > 0 { 0 } else { it.absent_for + 1 };
-        it.recent = 0;
+        (it.recent, it.obstacle) = (0, None);
         it.followed.iter_mut().for_each(|it| it.recent = 0);
         it.absent_for < REMEMBERED_NIGHTS || may_learn_more
     });

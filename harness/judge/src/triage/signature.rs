@@ -9,7 +9,7 @@ use partita_stored_run::CheckKind;
 use partita_stored_run::evidence::recovery_failure::RecoveryCause;
 use serde::{Deserialize, Serialize};
 
-use crate::text::log_templates::has_words_of;
+use crate::text::log_templates::{fits, has_words_of};
 
 /// All checks of what clients saw count as one, since one loss can fail those of several models.
 pub const HISTORY: &str = "history";
@@ -111,7 +111,8 @@ impl Signature {
 
     /// Whether this message, as a suppression or a finding has stored it, is its own. That of a crash may have been stored with more of its values.
     pub fn has_message(&self, stored: &str) -> bool {
-        self.message == stored || self.kind() == CheckKind::Processes && has_words_of(&self.message, stored)
+        let is_alike = || has_words_of(&self.message, stored) || fits(&self.message, stored);
+        self.message == stored || self.kind() == CheckKind::Processes && is_alike()
     }
 
     pub fn is_lost_or_stale(&self) -> bool {

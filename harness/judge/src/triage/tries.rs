@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::trigger::Need;
+
 /// A finding is probably fixed if so many misses in a row would be less likely than this, were the bug still there.
 const CHANCE_MAX: f64 = 0.05;
 /// It is tried often enough to show that within so many nights.
@@ -20,6 +22,22 @@ pub struct Tries {
     /// The tries of this night, which belong to one or the other when it is over.
     pub recent_hits: u64,
     pub recent_runs: u64,
+}
+
+/// Why a night's runs were no tries of a finding.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Obstacle {
+    /// The hunt has ended at its first violation.
+    Stopped,
+    /// Other violations have ended the runs, or can have caused it in them.
+    OtherViolation,
+    /// No seed had this.
+    Lacks(Need),
+    MissedFault,
+    TooLittle,
+    /// The check that has found it was not made.
+    Unchecked,
 }
 
 impl Tries {

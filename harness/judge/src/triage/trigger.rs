@@ -34,6 +34,7 @@ pub const MILDER: [(&str, &str); 15] = [
 pub const FEW_VOTERS: usize = 2;
 
 const VOTERS: &str = "voters<=";
+const TWICE: &str = ">=2";
 const FORM: &str = "form.";
 const RESTART: &str = "restart";
 const LARGE_VALUES: &str = "large values";
@@ -59,6 +60,8 @@ pub enum Need {
         fault: String,
         role: String,
     },
+    /// A fault that strikes more than once, written `transfer>=2`.
+    Twice(String),
     /// Where on the disk a fault strikes, written `at #.log`, or for a call that fails `at fsync of #.log`.
     Failpoint(String),
 }
@@ -75,6 +78,7 @@ impl Need {
         let milder = |name| with_milder_faults(name).nth(1).map(str::to_owned);
         match self {
             Need::Fault(name) => milder(name).map(Need::Fault),
+            Need::Twice(name) => milder(name).map(Need::Twice),
             Need::Victim { fault, role } => Some(Need::Victim {
                 fault: milder(fault)?,
                 role: role.clone(),
@@ -88,11 +92,11 @@ impl Need {
         }
     }
 
-    /// The same without a role.
+    /// The same without a role or a count.
     #[must_use]
     pub fn unaimed(&self) -> Need {
         match self {
-            Need::Victim { fault, .. } => Need::Fault(fault.clone()),
+            Need::Victim { fault, .. } | Need::Twice(fault) => Need::Fault(fault.clone()),
             other => other.clone(),
         }
     }
@@ -108,7 +112,7 @@ impl Need {
 
     /// Whether clients or the system's options bring it, and not the nemesis.
     pub fn is_of_load(&self) -> bool {
-        !matches!(self, Need::Fault(_) | Need::Victim { .. } | Need::Failpoint(_))
+        !matches!(self.unaimed(), Need::Fault(_) | Need::Failpoint(_))
     }
 }
 
@@ -117,14 +121,18 @@ pub fn with_milder_faults(name: &str) -> impl Iterator<Item = &str> {
     std::iter::successors(Some(name), |name| Some(MILDER.iter().find(|it| it.0 == *name)?.1))
 }
 
-/// The victims of this event of a fault. A cut lies between nodes, and a transfer has a leader and a follower, so neither has any.
-pub fn victims(fault: &str, event: &FaultValue) -> Trigger {
-    let has_victims = event.has_hit() && event.links.is_empty() && fault != "transfer";
+/// What a fault that has hit brings besides its name. `earlier` has the names of those before it, and gets its own.
+///
+/// A cut lies between nodes, and a transfer has a leader and a follower, so neither has victims.
+pub fn of_hit(fault: &str, event: &FaultValue, earlier: &mut BTreeSet<String>) -> Trigger {
+    let has_victims = event.links.is_empty() && fault != "transfer";
     let victim = |role: &String| Need::Victim {
         fault: fault.into(),
         role: role.clone(),
     };
-    event.roles.values().filter(|_| has_victims).map(victim).collect()
+    let twice = (!earlier.insert(fault.into())).then(|| Need::Twice(fault.into()));
+    let victims = event.roles.values().filter(|_| has_victims).map(victim);
+    victims.chain(twice).collect()
 }
 
 /// The first value of each variable that has several, unless the run's `unusual` needs give it another.
@@ -164,6 +172,7 @@ impl fmt::Display for Need {
             Need::Fault(name) if name == RESTART => write!(f, "fault.{name}"),
             Need::Fault(text) | Need::Variable(text) => f.write_str(text),
             Need::Victim { role, .. } => write!(f, "{}:{role}", self.unaimed()),
+            Need::Twice(_) => write!(f, "{}{TWICE}", self.unaimed()),
             Need::Voters(count) => write!(f, "{VOTERS}{count}"),
             Need::Form(name) => write!(f, "{FORM}{name}"),
             Need::LargeValues => f.write_str(LARGE_VALUES),
@@ -183,6 +192,9 @@ impl From<String> for Need {
         match (text.strip_prefix("at "), text.strip_suffix("()")) {
             (Some(place), _) => Need::Failpoint(place.into()),
             _ if let Some(Ok(count)) = text.strip_prefix(VOTERS).map(str::parse) => Need::Voters(count),
+            _ if let Some(name) = text.strip_suffix(TWICE).filter(|it| !it.contains('=')) => {
+                Need::Twice(fault_spelt(name))
+            }
             _ if text.contains('=') => Need::Variable(text),
             (_, Some(name)) => Need::Call(name.into()),
             _ if let Some(name) = text.strip_prefix(FORM) => Need::Form(name.into()),

@@ -8,7 +8,7 @@ use partita_stored_run::CheckKind;
 use partita_stored_run::evidence::recovery_failure::RecoveryCause;
 
 use super::signature::{HISTORY, LAGGING, UNAVAILABLE};
-use super::tries::Tries;
+use super::tries::{Obstacle, Tries};
 use super::trigger::{Need, Trigger, has_fault};
 use super::{Case, Shrank};
 
@@ -232,6 +232,25 @@ impl Case {
 
     /// What it means that it has not come.
     pub fn tried(&self) -> String {
+        let is_felt = |it: &&Obstacle| self.tries.recent_runs == 0 || **it == Obstacle::Stopped;
+        let obstacle = self
+            .obstacle
+            .as_ref()
+            .filter(is_felt)
+            .filter(|_| !self.is_probably_fixed());
+        let why = match obstacle {
+            None => return self.misses(),
+            Some(Obstacle::Stopped) => "the hunt ended at another violation, so pass `--keep-going`".into(),
+            Some(Obstacle::OtherViolation) => "other violations spoil its runs, so fix or avoid those".into(),
+            Some(Obstacle::Lacks(need)) => printable(&format!("no seed had `{need}`")).into_owned(),
+            Some(Obstacle::MissedFault) => "a fault of its plan took no effect".into(),
+            Some(Obstacle::TooLittle) => "its runs did too little for a result".into(),
+            Some(Obstacle::Unchecked) => "the check that found it was not made".into(),
+        };
+        format!("{}; what stops its tries: {why}", self.misses())
+    }
+
+    fn misses(&self) -> String {
         let Tries {
             hits, runs, misses, ..
         } = self.all_tries();

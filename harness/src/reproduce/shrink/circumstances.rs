@@ -1,5 +1,6 @@
-//! What a real run had that its plan does not tell: the roles of the victims, and few voters. The same suppressions then hold as in a simulation.
+//! What a real run had that its plan does not tell: the roles of the victims, repeated faults, and few voters. The same suppressions then hold as in a simulation.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use partita_stored_run::RunFile;
@@ -7,7 +8,7 @@ use partita_stored_run::node_record::{Event, LEADER, NodeRecord};
 
 use crate::os::files;
 use crate::plan::Plan;
-use crate::triage::trigger::{Need, Trigger, victims};
+use crate::triage::trigger::{Need, Trigger, of_hit};
 
 /// Each need with its time.
 pub(super) struct Circumstances(Vec<(u64, Need)>);
@@ -17,8 +18,12 @@ impl Circumstances {
     pub(super) fn read(run: &Path, plan: &Plan) -> Circumstances {
         let lines = files::read(&RunFile::Faults.of(run)).unwrap_or_default();
         let faults = partita_history::jsonl::read(lines.as_bytes(), false).map(|it| it.faults);
-        let of_faults = faults.into_iter().flatten().flat_map(|event| {
-            let needs = victims(&event.f, &event.value).into_iter();
+        let (hits, mut earlier) = (
+            faults.into_iter().flatten().filter(|it| it.value.has_hit()),
+            BTreeSet::new(),
+        );
+        let of_faults = hits.flat_map(|event| {
+            let needs = of_hit(&event.f, &event.value, &mut earlier).into_iter();
             needs.map(move |it| (event.value.started, it))
         });
         let entries = NodeRecord::read(run).into_iter().flat_map(|it| it.entries);

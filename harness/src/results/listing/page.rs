@@ -8,7 +8,6 @@ use super::{HIDES, Listing, headline};
 use crate::os::own_executable::from_here;
 use crate::text::html::{copied, prose};
 use crate::triage::Case;
-use crate::triage::known::Suppression;
 use crate::triage::signature::HISTORY;
 
 /// The part of an address that opens a report on this case. A run may have other findings, too.
@@ -27,12 +26,7 @@ fn fragment(case: &Case) -> String {
 impl Listing<'_> {
     /// `1 new, 2 ongoing`.
     fn counts(&self) -> String {
-        let count = |history| {
-            (
-                self.cases.iter().filter(|it| it.news() == history).count(),
-                history,
-            )
-        };
+        let count = |history| (self.groups().filter(|it| it.1.news() == history).count(), history);
         let counts = ["new", "back again", "ongoing", "not seen", "probably fixed"]
             .map(count)
             .into_iter()
@@ -84,6 +78,7 @@ impl Listing<'_> {
     fn story(&self, case: &Case) -> Markup {
         let (story, quoted) = case.story.split_once('\n').unwrap_or((&case.story, ""));
         let (in_order, elsewhere, report) = (case.in_order(), case.elsewhere(), self.link(case));
+        let other_symptoms = self.other_symptoms(case);
         let is_shrunk = report != RunFile::Report.of(&case.run) || case.is_simulated && case.was_shrunk;
         html! {
             @if is_shrunk { h4 { "In a further run, with the plan that shrinking left" } }
@@ -109,6 +104,10 @@ impl Listing<'_> {
                 h4 { "The same symptom in other runs" }
                 ul { @for line in case.variants() { li { (prose(&line)) } } }
             }
+            @if !other_symptoms.is_empty() {
+                h4 { "Other symptoms" }
+                ul { @for line in &other_symptoms { li { (prose(line)) } } }
+            }
         }
     }
 
@@ -123,7 +122,7 @@ impl Listing<'_> {
                 details {
                     summary { "Suppress it" }
                     p { (HIDES) " Add this to " code { (from_here(&self.suppressions).display()) } ":" }
-                    (copied(&Suppression::of(case).table()))
+                    (copied(&self.tables(case)))
                 }
             }
         }

@@ -85,7 +85,7 @@ pub(crate) struct Claim {
 
 /// The trigger with which a suppression would hide the symptom of `own` in a run that `had` this.
 fn hiding(hosted: &Hosted, own: &Suppression, had: &Trigger) -> Option<Trigger> {
-    let alike = hosted.suppressions.iter().filter(|it| it.has_symptoms_of(own));
+    let alike = hosted.suppressions.iter().filter(|it| it.covers(own));
     alike
         .filter_map(|it| it.trigger_among(had))
         .min_by_key(Trigger::len)
@@ -105,8 +105,8 @@ fn escaping(hosted: &Hosted, own: &Suppression, mut had: Had<'_>, random: &mut R
 }
 
 impl Claims {
-    /// Counts a seed that `took` so long, and tests the suppressions of its `cases` if there is time. Returns the runs that have had such
-    /// a symptom without its trigger, or in which the host has failed.
+    /// Counts a seed that `took` so long, and tests the suppressions of its `cases` if there is time. Returns the runs that have had a
+    /// violation which is not suppressed, or in which the host has failed.
     ///
     /// # Errors
     /// When the host can't be started again.
@@ -122,7 +122,7 @@ impl Claims {
             return Ok(refuting);
         }
         let had = judged.had(hosted);
-        let matching = |case| Some((hosted.suppressions.iter().position(|it| it.matches(case))?, case));
+        let matching = |case| hosted.suppressions.iter().position(|it| it.matches(case));
         let hidden = Vec::from_iter(cases.iter().filter_map(matching));
         let (all, mut ledger) = (had.all(), lock(&self.0));
         ledger.seeds += 1;
@@ -130,11 +130,11 @@ impl Claims {
         for (at, it) in hosted.suppressions.iter().enumerate() {
             let account = ledger.accounts.entry(at).or_default();
             account.blind_seeds += u64::from(hiding(hosted, it, &all).is_some());
-            account.hidden += hidden.iter().filter(|it| it.0 == at).count() as u64;
+            account.hidden += hidden.iter().filter(|it| **it == at).count() as u64;
         }
         drop(ledger);
         let random = &mut partita_generator::random(judged.scenario.seed, "tests of suppressions");
-        for (at, case) in hidden {
+        for at in hidden {
             let mut tried = Vec::new();
             while tried.len() < TESTS_OF_A_SEED && !is_over() && lock(&self.0).affords(at, took) {
                 let began = Instant::now();
@@ -146,12 +146,12 @@ impl Claims {
                     scenario.seed = scenario.seed.wrapping_add(1);
                 }
                 let other = runner.replay(&scenario, false)?;
-                let found = other.case(hosted, &case.signature).filter(Case::fails);
+                let found = Vec::from_iter(other.cases(hosted).into_iter().filter(Case::fails));
                 tried.push(scenario);
                 let mut ledger = lock(&self.0);
                 let account = ledger.accounts.entry(at).or_default();
                 (account.tests, account.time) = (account.tests + 1, account.time + began.elapsed());
-                if found.is_some() || other.error.is_some() {
+                if !found.is_empty() || other.error.is_some() {
                     refuting.push((found, other));
                     break;
                 }
@@ -205,16 +205,9 @@ pub(crate) fn text(claims: &[Claim]) -> String {
         let tests =
             (it.hidden > 0).then(|| format!(", and had {} without its trigger", counted(it.tests, "run")));
         let (share, tests) = (it.blind_percent, tests.unwrap_or_default());
-        format!(
-            "    {share:3} %  hid {}{tests}: {}
-",
-            it.hidden,
-            printable(name)
-        )
+        format!("    {share:3} %  hid {}{tests}: {}\n", it.hidden, printable(name))
     };
-    let head =
-        "  suppressions, with the share of the seeds that could not have shown another bug with that symptom:
-";
+    let head = "  suppressions, with the share of the seeds that could not have shown another bug with that symptom:\n";
     let head = (!claims.is_empty()).then(|| head.to_owned());
     head.into_iter().chain(claims.iter().map(row)).collect()
 }

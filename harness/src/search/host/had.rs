@@ -11,7 +11,7 @@ use rand::seq::IteratorRandom;
 
 use super::Hosted;
 use crate::plan::variables;
-use crate::triage::trigger::{Need, Trigger, defaults, victims, with_milder};
+use crate::triage::trigger::{Need, Trigger, defaults, of_hit, with_milder};
 
 /// A scenario, and what its run has brought.
 #[derive(Clone)]
@@ -39,14 +39,14 @@ impl<'a> Had<'a> {
         events: impl Iterator<Item = FaultEvent>,
         voters: impl Iterator<Item = (usize, u64)>,
     ) -> Had<'a> {
-        let (mut brought, mut removals) = (Vec::new(), Vec::new());
+        let (mut brought, mut removals, mut earlier) = (Vec::new(), Vec::new(), BTreeSet::new());
         for event in events.filter(|it| it.value.has_hit()) {
             let (by, at_us) = (event.value.id as usize, event.time / 1_000);
             let entry = scenario.schedule.0.get(by).filter(|it| it.fault != Fault::Rest);
             let Some(fault) = entry.map(|it| &it.fault) else {
                 continue;
             };
-            let needs = victims(fault.family(), &event.value).into_iter();
+            let needs = of_hit(fault.family(), &event.value, &mut earlier).into_iter();
             let needs = needs.chain([Need::Fault(fault.family().into())]);
             let by = Some(by);
             brought.extend(needs.map(|need| Brought { need, at_us, by }));
@@ -95,8 +95,15 @@ impl<'a> Had<'a> {
                 .filter(|_| !self.hosted.given.contains_key(name));
             return other.map(|it| set(&mut self.scenario, name, it)).is_some();
         }
-        let brings = |it: &Brought| it.need.and_milder().any(|it| it == *need);
-        let sources = BTreeSet::from_iter(self.brought.iter().filter(|it| brings(it)).map(|it| it.by));
+        let is_count = matches!(need, Need::Twice(_));
+        let sought = if is_count { need.unaimed() } else { need.clone() };
+        let brings = |it: &Brought, need: &Need| it.need.and_milder().any(|it| it == *need);
+        let sources = self.brought.iter().filter(|it| brings(it, &sought));
+        let mut sources = BTreeSet::from_iter(sources.map(|it| it.by));
+        // Any one of them may stay.
+        if is_count && let Some(&spared) = sources.iter().choose(random) {
+            sources.remove(&spared);
+        }
         if sources.contains(&None) {
             let nodes = self.scenario.options.nodes + 1;
             if !self.hosted.voters.contains(&nodes) {
@@ -104,7 +111,8 @@ impl<'a> Had<'a> {
             }
             self.scenario.options.nodes = nodes;
         }
-        self.brought.retain(|it| !sources.contains(&it.by));
+        self.brought
+            .retain(|it| !sources.contains(&it.by) && !brings(it, need));
         // With another fault in its place, more of the run stays as it was.
         let replaces = random.random();
         for at in sources.into_iter().flatten() {

@@ -164,7 +164,7 @@ impl HostSearch<'_> {
             .or(tried.differs.then_some(judged.scenario.seed));
         totals.shifted.extend(tried.warning);
         searched.tested.add(&judged, self.hosted);
-        let further = tried.further.iter().filter_map(|it| it.0.as_ref());
+        let further = tried.further.iter().flat_map(|it| &it.0);
         let ending = totals.add(
             &judged,
             &Vec::from_iter(tried.cases.iter().chain(further).cloned()),
@@ -173,13 +173,9 @@ impl HostSearch<'_> {
         for case in &mut totals.cases {
             (case.tries.recent_hits, case.tries.recent_runs) = (case.count, totals.tally.finished);
         }
-        let further = tried
-            .further
-            .into_iter()
-            .map(|(case, judged)| (Vec::from_iter(case), judged));
         let results = [(tried.cases, judged)]
             .into_iter()
-            .chain(further)
+            .chain(tried.further)
             .map(|(cases, judged)| {
                 let error = judged.error.clone().map(anyhow::Error::msg);
                 let kept = self.take_examples(searched, judged, cases);

@@ -1,6 +1,8 @@
 //! Runs one scenario on a host, and has it judged.
 
+use std::collections::BTreeSet;
 use std::path::Path;
+use std::sync::LazyLock;
 use std::time::SystemTime;
 
 use anyhow::{Context, anyhow};
@@ -12,6 +14,7 @@ use partita_simulator::{
 use partita_stored_run::evidence::Evidence;
 use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::{RunFile, Summary};
+use regex::Regex;
 
 use super::had::Had;
 use super::process::{End, Process, is_from_outside};
@@ -22,6 +25,10 @@ use crate::simulate::{fault_events, run_directory, scenario_file};
 use crate::triage::signature::Signature;
 use crate::triage::trigger::{Need, Trigger, defaults, without_milder};
 use crate::triage::{Case, known};
+
+/// A line of a source file, as stack traces name it.
+static PLACE: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"[A-Za-z0-9_]+\.[a-z]+(:|, line )[0-9]+").expect("a valid pattern"));
 
 /// A host that is started when it is needed, and again after each crash.
 pub(crate) struct Runner<'a> {
@@ -49,8 +56,8 @@ pub(crate) struct Judged {
     pub(crate) error: Option<String>,
 }
 
-/// A run that another has led to, with the finding that was sought in it. If it has none, the host has failed.
-pub(super) type Further = (Option<Case>, Judged);
+/// A run that another has led to, with the findings that count. If it has none, the host has failed.
+pub(super) type Further = (Vec<Case>, Judged);
 
 impl<'a> Runner<'a> {
     pub(crate) fn new(hosted: &'a Hosted) -> Runner<'a> {
@@ -254,10 +261,22 @@ impl Judged {
 
     /// A case for each finding, so that a known one hides no other.
     pub(crate) fn cases(&self, hosted: &Hosted) -> Vec<Case> {
-        match self.violations.is_empty() {
-            true => Vec::new(),
-            false => hosted.cases(&self.had(hosted), &self.violations),
+        if self.violations.is_empty() {
+            return Vec::new();
         }
+        let mut cases = hosted.cases(&self.had(hosted), &self.violations);
+        for case in cases.iter_mut().filter(|it| it.signature.crash().is_some()) {
+            let mut crashes = self.evidence.exits.crashes.iter();
+            let own = crashes.find(|it| it.message == case.signature.message);
+            let places = own.into_iter().flat_map(|it| PLACE.find_iter(&it.last_words));
+            case.raised_at = Vec::from_iter(places.map(|it| it.as_str())).join(", ");
+        }
+        cases
+    }
+
+    /// The signatures of its violations, also of those that have followed others.
+    pub(super) fn signatures(&self) -> BTreeSet<&Signature> {
+        self.violations.iter().map(|it| &it.signature).collect()
     }
 
     /// Its case with this signature, unless another violation can have caused that.

@@ -1,10 +1,13 @@
 //! A scenario is a list of times, so any change of a library shifts it. That it passes then shows no fix, and this looks further.
 
+use std::collections::BTreeSet;
+
 use partita_history::printable;
 use partita_simulator::{HostScenario, Scenario};
 
 use super::seed::{Further, Judged, Runner};
 use super::shrink::neighbours;
+use crate::text::log_templates::fits;
 use crate::text::units::counted;
 use crate::triage::Case;
 
@@ -26,7 +29,7 @@ pub(super) fn seek(
         return Ok(Default::default());
     };
     let symptom = host.shown.as_ref().and_then(|it| it.symptom.as_ref());
-    let has_come = |symptom: &String| cases.iter().any(|it| it.symptom == *symptom);
+    let has_come = |symptom: &String| cases.iter().any(|it| fits(&it.symptom, symptom));
     let is_shifted = match &host.shown {
         Some(shown) => shown.fingerprint != judged.fingerprint() && symptom.is_some_and(|it| !has_come(it)),
         // It does not say how it went. Only that of a finding was shrunk, and so has its requests fixed.
@@ -35,7 +38,7 @@ pub(super) fn seek(
     if !is_shifted || judged.error.is_some() {
         return Ok(Default::default());
     }
-    let (mut found, mut runs) = (Vec::new(), 0);
+    let (mut runs, mut beside) = (0, BTreeSet::new());
     let others = neighbours(stored).skip(1).take(TRIES);
     for (other, draws) in others.flat_map(|it| [(it.clone(), false), (it, true)]) {
         if is_over() {
@@ -47,25 +50,32 @@ pub(super) fn seek(
         };
         runs += 1;
         let is_sought =
-            |it: &Case| symptom.map_or(!has_come(&it.symptom) && !draws, |own| *own == it.symptom);
-        let case = other
-            .cases(hosted)
-            .into_iter()
-            .find(|it| it.fails() && is_sought(it));
-        if case.is_some() || other.error.is_some() {
-            found.push((case, other));
-            break;
+            |it: &Case| symptom.map_or(!has_come(&it.symptom) && !draws, |own| fits(&it.symptom, own));
+        let failing = other.cases(hosted).into_iter().filter(Case::fails);
+        let (sought, others): (Vec<_>, Vec<_>) = failing.partition(is_sought);
+        if !sought.is_empty() || other.error.is_some() {
+            return Ok((vec![(sought, other)], None));
         }
+        beside.extend(others.iter().filter(|it| !has_come(&it.symptom)).map(Case::name));
     }
     let runs = counted(runs, "further run");
-    let warning = found.is_empty().then(|| match symptom {
+    let mut warning = match symptom {
         Some(symptom) => format!(
-            "the scenario went differently, and `{}` came in none of {runs} with its faults or its variables. A rare bug may remain, so hunt until it is probably fixed",
-            printable(symptom)
+            "the scenario went differently, and `{symptom}` came in none of {runs} with its faults or its variables. A rare bug may remain, so hunt until it is probably fixed"
         ),
-        None => format!("the scenario does not name its finding, and {runs} with its faults or its variables showed no other. That proves no fix"),
-    });
-    Ok((found, warning))
+        None if cases.is_empty() => format!(
+            "the scenario does not name its finding, and {runs} did not bring one back. That proves no fix"
+        ),
+        None => format!(
+            "the scenario does not name its finding. If that was another than has come, {runs} without it prove no fix"
+        ),
+    };
+    // They don't fail the replay, which would then be red for as long as any bug is open.
+    if !beside.is_empty() {
+        let names = Vec::from_iter(beside).join("; ");
+        warning += &format!(". These runs had other violations, which a search reports: {names}");
+    }
+    Ok((Vec::new(), Some(printable(&warning).into_owned())))
 }
 
 fn with_variables(mut scenario: Scenario, of: &HostScenario) -> Scenario {

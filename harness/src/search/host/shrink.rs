@@ -1,6 +1,7 @@
 //! Shrinks the scenario of a finding: its faults, its requests, its length and its unusual variables.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 
 use partita_history::{clock, counted};
 use partita_simulator::schedule::Fault;
@@ -51,6 +52,15 @@ impl<'a> Trials<'a> {
     pub(super) fn case(&self, scenario: &Scenario) -> Option<Case> {
         self.run(scenario, scenario.overrides())?
             .case(self.hosted, self.signature)
+    }
+
+    /// The other symptoms that come with the next seeds of this scenario.
+    pub(super) fn other_symptoms(&self, scenario: &Scenario) -> BTreeSet<String> {
+        let runs =
+            (neighbours(scenario).take(SEEDS_FOR_VALUE)).filter_map(|it| self.run(&it, it.overrides()));
+        let cases = runs.flat_map(|it| it.cases(self.hosted));
+        let others = cases.filter(|it| it.fails() && it.signature != *self.signature);
+        others.map(|it| it.symptom).collect()
     }
 
     /// Whether each run so far was made.

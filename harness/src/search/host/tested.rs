@@ -9,7 +9,8 @@ use partita_stored_run::{CheckKind, EndReason, Standing};
 use super::Hosted;
 use super::seed::Judged;
 use crate::triage::Case;
-use crate::triage::signature::HISTORY;
+use crate::triage::signature::{HISTORY, Signature};
+use crate::triage::tries::Obstacle;
 use crate::triage::trigger::Trigger;
 
 /// What the seeds have tested that served their clients and ran to their end.
@@ -21,6 +22,10 @@ pub(crate) struct Tested {
     invariants: BTreeSet<&'static str>,
     /// All that any of them had.
     needs: Trigger,
+    /// How many of them had each signature. One that was suppressed or excused is no sighting of a finding, but no miss either.
+    sightings: BTreeMap<Signature, u64>,
+    /// Whether any other seed had a violation.
+    has_spoilt_seeds: bool,
 }
 
 impl Tested {
@@ -30,7 +35,11 @@ impl Tested {
         let is_whole =
             summary.verdict == Verdict::Valid || judged.evidence.load.ended == EndReason::TimeLimit;
         if !has_served || !is_whole || judged.error.is_some() {
+            self.has_spoilt_seeds |= !judged.signatures().is_empty();
             return;
+        }
+        for signature in judged.signatures() {
+            *self.sightings.entry(signature.clone()).or_default() += 1;
         }
         let promises = summary.promises().into_iter();
         let made = promises.filter(|it| matches!(it.standing, Standing::Held | Standing::Broken));
@@ -52,13 +61,25 @@ impl Tested {
 
     /// How many seeds were tries of this finding. None was if the search lacked a fault or a value that it needs. The needs are not asked
     /// of each seed, since its earlier rate is that among all seeds too.
-    pub(crate) fn tries_of(&self, case: &Case) -> u64 {
+    ///
+    /// # Errors
+    /// When there were none: why.
+    pub(crate) fn tries_of(&self, case: &Case) -> Result<u64, Obstacle> {
         let signature = &case.signature;
-        let lacks_events =
-            signature.kind() == CheckKind::Consensus && !self.invariants.contains(&*signature.family);
-        match lacks_events || !case.trigger.is_subset(&self.needs) {
-            true => 0,
-            false => self.checks.get(&signature.check).copied().unwrap_or(0),
+        if self.checks.is_empty() {
+            return Err(match self.has_spoilt_seeds {
+                true => Obstacle::OtherViolation,
+                false => Obstacle::TooLittle,
+            });
         }
+        if let Some(need) = case.trigger.difference(&self.needs).next() {
+            return Err(Obstacle::Lacks(need.clone()));
+        }
+        let has_events =
+            signature.kind() != CheckKind::Consensus || self.invariants.contains(&*signature.family);
+        let made = self.checks.get(&signature.check).filter(|_| has_events);
+        let hidden = self.sightings.get(signature).unwrap_or(&0);
+        let misses = made.ok_or(Obstacle::Unchecked)?.saturating_sub(*hidden);
+        (misses > 0).then_some(misses).ok_or(Obstacle::OtherViolation)
     }
 }

@@ -9,6 +9,9 @@ use super::shrink::{SEEDS_FOR_VALUE, Trials, neighbours};
 use crate::plan::variables;
 use crate::triage::trigger::{FEW_VOTERS, Need, Trigger, without_milder};
 
+/// A scenario that fails with fewer of its other seeds would, by chance, often pass with all of them under a value that does not matter.
+const REPEATS_MIN: usize = 4;
+
 /// The trigger of a finding in this scenario, and the same with each other value that will do. `whole` is all that it had before it was shrunk,
 /// and `seen` has the same for each seed with that symptom. `None` if the trials have ended before.
 pub(super) fn of(
@@ -22,22 +25,26 @@ pub(super) fn of(
         (case.had().into_iter()).partition(|it| matches!(it, Need::Variable(_)));
     // Shrinking itself takes nodes away, and changes who leads.
     needs.retain(|it| matches!(it, Need::Fault(_)) || whole.contains(it));
+    // That this scenario repeats a fault does not show that every run must.
+    needs.retain(|it| !matches!(it, Need::Twice(_)));
     let mut larger = scenario.clone();
     larger.options.nodes = larger.options.nodes.max(FEW_VOTERS + 1);
     let is_small = larger != *scenario && needs.contains(&Need::Voters(FEW_VOTERS));
     // With another seed, other nodes lead when the faults strike.
     let others = (neighbours(scenario).skip(1).take(SEEDS_FOR_VALUE))
         .chain(neighbours(&larger).take(if is_small { SEEDS_FOR_VALUE } else { 0 }));
-    for had in others.filter_map(|it| Some(trials.case(&it)?.had())) {
-        needs.retain(|it| had.contains(it));
-    }
+    let repeats = Vec::from_iter(others.filter_map(|it| Some(trials.case(&it)?.had())));
+    needs.retain(|need| repeats.iter().all(|had| had.contains(need)));
     let faults = Trigger::from_iter(needs.iter().filter(|it| matches!(it, Need::Fault(_))).cloned());
     let mut exchanges = BTreeSet::new();
     for setting in settings {
         let is_first = case.defaults.contains(&setting);
         // A small scenario hangs on many first values by its timing alone. A whole seed does not.
         let does_without = |it: &Trigger| faults.is_subset(it) && !it.contains(&setting);
-        if is_first && seen.iter().any(does_without) {
+        // Passes with another value say little if most seeds pass with this one too.
+        let lacking = seen.iter().filter(|it| !it.contains(&setting)).count();
+        let is_incidental = repeats.len() < REPEATS_MIN && 3 * lacking > seen.len();
+        if is_incidental || is_first && seen.iter().any(does_without) {
             continue;
         }
         let text = setting.to_string();

@@ -377,8 +377,12 @@ impl Hunt {
     }
 
     fn past_known(&self, request: RunRequest) -> RunRequest {
-        let has_test_cases = self.space.test_cases.is_some() && request.workload == self.space.test_cases;
+        let has_test_cases = self.has_test_cases(&request);
         replays::past_known(request, &self.plan, &self.suppressions, has_test_cases)
+    }
+
+    fn has_test_cases(&self, request: &RunRequest) -> bool {
+        self.space.test_cases.is_some() && request.workload == self.space.test_cases
     }
 
     /// The values that the user has left open, of the variables on which the first data of a test case can't depend.

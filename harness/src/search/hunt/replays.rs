@@ -17,6 +17,7 @@ use crate::run::subprocess::FinishedRun;
 use crate::triage::Case;
 use crate::triage::known::Suppression;
 use crate::triage::signature::Signature;
+use crate::triage::tries::Obstacle;
 use crate::triage::trigger::with_milder_faults;
 use crate::triage::words::PLANS;
 
@@ -49,9 +50,7 @@ impl Hunt {
                 .find(|it| cases[it.cases[0]].saved_plan == cases[at].saved_plan)
             {
                 same.cases.push(at);
-            } else if let Some(plan) =
-                of_today(&cases[at], &self.plan).and_then(|it| Plan::of(self.past_known(it)).ok())
-            {
+            } else if let Some(plan) = self.plan_of(&cases[at]) {
                 all.push(Replay {
                     plan,
                     cases: vec![at],
@@ -60,6 +59,17 @@ impl Hunt {
             }
         }
         Replays(all)
+    }
+
+    /// While another bug is red, it must not end the tries of this one. A test case has one violation at most.
+    fn plan_of(&self, case: &Case) -> Option<Plan> {
+        let mut request = of_today(case, &self.plan)?;
+        let is_red = |it: &Case| it.known.is_none() && it.absent_for == 0 && !it.is_simulated;
+        let has_test_cases = self.plan.is_sql() || self.has_test_cases(&request);
+        if case.absent_for > 0 && self.dir.corpus.cases.iter().any(is_red) && !has_test_cases {
+            request.on_violation = OnViolation::Continue;
+        }
+        Plan::of(self.past_known(request)).ok()
     }
 
     /// Gives each finding whose run is gone a plan that the user can run.
@@ -213,14 +223,14 @@ impl Replays {
     }
 }
 
-/// For each of the `replayed` cases: whether the run has shown it. A run that could not have shown it is no try.
+/// For each of the `replayed` cases: whether the run has shown it. A run that could not have shown it is no try, for that reason.
 pub(super) fn tries(
     cases: &[Case],
     replayed: &[usize],
     plan: &Plan,
     outcome: &FinishedRun,
     result: &RunResult,
-) -> anyhow::Result<Vec<(usize, bool)>> {
+) -> anyhow::Result<Vec<(usize, Result<bool, Obstacle>)>> {
     if replayed.is_empty() {
         return Ok(Vec::new());
     }
@@ -243,10 +253,15 @@ pub(super) fn tries(
             || signature.kind() == CheckKind::Logs
     };
     let result = |&at: &usize| match seen.iter().find(|it| it.has(&cases[at].signature)) {
-        Some(it) => it.is_finding().then_some((at, true)),
-        None => (is_whole && was_tested(&cases[at].signature)).then_some((at, false)),
+        Some(it) if it.is_finding() => Ok(true),
+        Some(_) => Err(Obstacle::OtherViolation),
+        None if is_whole && was_tested(&cases[at].signature) => Ok(false),
+        None if is_whole => Err(Obstacle::Unchecked),
+        None if !seen.is_empty() => Err(Obstacle::OtherViolation),
+        None if !has_faults => Err(Obstacle::MissedFault),
+        None => Err(Obstacle::TooLittle),
     };
-    Ok(replayed.iter().filter_map(result).collect())
+    Ok(replayed.iter().map(|at| (*at, result(at))).collect())
 }
 
 /// What the counts of a hunt need to know of a plan.

@@ -201,7 +201,10 @@ impl Hunt {
         let seen = hunt.record(&before, &searched.totals, budget);
         for (at, case) in hunt.dir.corpus.cases.iter_mut().enumerate() {
             if case.is_simulated && !seen.contains(&at) {
-                case.tries.add(0, searched.tested.tries_of(case));
+                match searched.tested.tries_of(case) {
+                    Ok(misses) => case.tries.add(0, misses),
+                    Err(obstacle) => case.obstacle = Some(obstacle),
+                }
             }
         }
         let saved = hunt.dir.save();

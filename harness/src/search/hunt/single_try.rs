@@ -40,5 +40,5 @@ pub(crate) fn make(
     let confirmed = confirmation.make_later(|it| it.in_hunt == InHunt::Each, |_| {})?;
     outcome.summary = confirmed.summary;
     let tried = tries(std::slice::from_ref(case), &[0], plan, &outcome, &result)?;
-    Ok((outcome, tried.first().map(|it| it.1)))
+    Ok((outcome, tried.into_iter().next().and_then(|it| it.1.ok())))
 }

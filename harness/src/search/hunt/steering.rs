@@ -84,7 +84,7 @@ pub(super) fn without_trigger(
     let own = tested[turn % tested.len()];
     let triggers = tested
         .iter()
-        .filter(|it| it.has_symptoms_of(own))
+        .filter(|it| it.covers(own))
         .flat_map(|it| it.triggers());
     // A plan does not tell which roles, voters and calls to the disk its run will meet.
     let is_planned = |it: &Need| !it.is_failpoint() && !matches!(it, Need::Voters(_));

@@ -18,6 +18,7 @@ use crate::search::tally::{Summary, Tally};
 use crate::text::units::counted;
 use crate::triage::Case;
 use crate::triage::known::{self, Suppression};
+use crate::triage::tries::Obstacle;
 use crate::triage::words::news;
 
 /// So many findings are named in the reason.
@@ -113,6 +114,11 @@ impl<'a> HuntSummary<'a> {
                 },
             )
         }));
+        let mut cases = hunt.dir.corpus.cases.clone();
+        if !keeps_going && cases.iter().any(Case::fails) {
+            let open = cases.iter_mut().filter(|it| it.is_still_open());
+            open.for_each(|it| _ = it.obstacle.insert(Obstacle::Stopped));
+        }
         HuntSummary {
             gaps,
             corpus: &hunt.dir.corpus,
@@ -123,7 +129,7 @@ impl<'a> HuntSummary<'a> {
             untried: hunt.untried_strategies(),
             session: hunt.session.clone(),
             groups: Listing {
-                cases: hunt.dir.corpus.cases.clone(),
+                cases,
                 directory: &hunt.dir.path,
                 suppressions: known::file(hunt.plan.target_as_named()),
             },

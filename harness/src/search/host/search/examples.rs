@@ -182,6 +182,7 @@ impl HostSearch<'_> {
                     without_milder(&(&(&case.had() - &case.defaults) - &with_milder(&trigger)));
                 (case.trigger, case.shrank) = (trigger, Shrank::Fully);
                 others.into_iter().for_each(|it| case.add_variant(it));
+                case.other_symptoms = trials.other_symptoms(&small);
                 add_variants(&trials, &mut case, sightings);
             }
             None if is_over() => {
@@ -246,6 +247,7 @@ fn discard(directory: Option<RunDirectory>) {
 
 /// Makes a stored run the example of a case, which keeps its counts.
 fn adopt(case: &mut Case, mut example: Case) {
+    example.widen_message(case);
     example.add_names(&case.anomalies);
     example.add_followed(&case.followed);
     *case = Case {

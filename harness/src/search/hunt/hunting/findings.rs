@@ -51,7 +51,10 @@ impl Hunting<'_> {
             // While runs wait to be shrunk, the hunt's cases are made anew from the others.
             let both = [&mut self.hunt.dir.corpus.cases, &mut self.unshrunk.others];
             for case in both.into_iter().filter_map(|it| it.get_mut(at)) {
-                case.tries.add(u64::from(hit), 1);
+                match &hit {
+                    Ok(hit) => case.tries.add(u64::from(*hit), 1),
+                    Err(obstacle) => case.obstacle = Some(obstacle.clone()),
+                }
             }
         }
         Ok(())
