@@ -258,3 +258,34 @@ fn a_finding_outlasts_other_options_and_another_checkout_until_it_is_probably_fi
         "{page}"
     );
 }
+
+#[test]
+#[ignore = "second tier: the first has this rule for a host"]
+fn a_red_bug_does_not_end_the_tries_of_a_fixed_one() {
+    let (_turn, home) = (turn(), Folder::new());
+    if lacks_python() {
+        return;
+    }
+    project(home.path());
+    let server = home.path().join("mykv/server.py");
+    let with_wrong_reads = fs::read_to_string(&server).unwrap();
+    fs::write(
+        &server,
+        with_wrong_reads.replace("'-7'", "__import__('os')._exit(7)"),
+    )
+    .unwrap();
+    let night = || {
+        let options =
+            "--nodes 1 --nemesis none --workload plain-register --time-limit 10s --rate 100 --min-ok 1";
+        let line =
+            format!("hunt mykv/mykv.toml --dir hunt --jobs 1 --shrink-time 0s --time-budget 1s {options}");
+        one_line(&output(home.path(), &line))
+    };
+    night();
+    night();
+    fs::write(&server, with_wrong_reads).unwrap();
+    let stopped = night();
+    assert!(stopped.contains("what stops its tries"), "{stopped}");
+    let tried = night();
+    assert!(tried.contains("missed it 1 time since"), "{tried}");
+}

@@ -39,12 +39,12 @@ pub(super) fn of(
     let mut exchanges = BTreeSet::new();
     for setting in settings {
         let is_first = case.defaults.contains(&setting);
-        // A small scenario hangs on many first values by its timing alone. A whole seed does not.
+        // A scenario that most seeds pass hangs on many values by its timing alone, so the search's own seeds know better. They don't
+        // overrule any other, as they may be of another bug.
         let does_without = |it: &Trigger| faults.is_subset(it) && !it.contains(&setting);
-        // Passes with another value say little if most seeds pass with this one too.
         let lacking = seen.iter().filter(|it| !it.contains(&setting)).count();
-        let is_incidental = repeats.len() < REPEATS_MIN && 3 * lacking > seen.len();
-        if is_incidental || is_first && seen.iter().any(does_without) {
+        let is_incidental = 3 * lacking > seen.len() || is_first && seen.iter().any(does_without);
+        if is_incidental && repeats.len() < REPEATS_MIN {
             continue;
         }
         let text = setting.to_string();

@@ -66,7 +66,9 @@ impl Hunt {
         let mut request = of_today(case, &self.plan)?;
         let is_red = |it: &Case| it.known.is_none() && it.absent_for == 0 && !it.is_simulated;
         let has_test_cases = self.plan.is_sql() || self.has_test_cases(&request);
-        if case.absent_for > 0 && self.dir.corpus.cases.iter().any(is_red) && !has_test_cases {
+        let is_sought = |it: &Case| it.absent_for > 0 && it.saved_plan == case.saved_plan;
+        let cases = &self.dir.corpus.cases;
+        if cases.iter().any(is_sought) && cases.iter().any(is_red) && !has_test_cases {
             request.on_violation = OnViolation::Continue;
         }
         Plan::of(self.past_known(request)).ok()

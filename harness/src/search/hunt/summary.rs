@@ -116,8 +116,17 @@ impl<'a> HuntSummary<'a> {
         }));
         let mut cases = hunt.dir.corpus.cases.clone();
         if !keeps_going && cases.iter().any(Case::fails) {
-            let open = cases.iter_mut().filter(|it| it.is_still_open());
-            open.for_each(|it| _ = it.obstacle.insert(Obstacle::Stopped));
+            let simulated = hunt.session.simulated.as_ref();
+            let lacks_tries = |it: &Case| match it.is_simulated {
+                true => simulated.is_some_and(|it| it.verdict == Verdict::Invalid),
+                false => it.tries.recent_runs < it.tries.wanted(),
+            };
+            for case in cases
+                .iter_mut()
+                .filter(|it| it.is_still_open() && lacks_tries(it))
+            {
+                case.obstacle = Some(Obstacle::Stopped);
+            }
         }
         HuntSummary {
             gaps,
