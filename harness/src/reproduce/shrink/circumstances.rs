@@ -1,6 +1,6 @@
 //! What a real run had that its plan does not tell: the roles of the victims, repeated faults, and few voters. The same suppressions then hold as in a simulation.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use partita_stored_run::RunFile;
@@ -27,9 +27,14 @@ impl Circumstances {
             needs.map(move |it| (event.value.started, it))
         });
         let entries = NodeRecord::read(run).into_iter().flat_map(|it| it.entries);
-        let members = entries.filter_map(|it| match it.event {
-            Event::Status(status) if status.role == LEADER => Some((it.time, status.members?.len())),
-            _ => None,
+        // What a status tells has come about at some time since the node's previous one.
+        let mut previous = BTreeMap::new();
+        let members = entries.filter_map(|it| {
+            let Event::Status(status) = it.event else {
+                return None;
+            };
+            let since = previous.insert(it.node, it.time).unwrap_or(it.time);
+            Some((since, status.members.filter(|_| status.role == LEADER)?.len()))
         });
         let counts = members.chain([(0, plan.nodes.len())]);
         let of_voters = counts.filter_map(|(time, count)| Some((time, Need::of_voters(count)?)));

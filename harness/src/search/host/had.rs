@@ -55,6 +55,8 @@ impl<'a> Had<'a> {
         }
         for (count, at_us) in voters.chain([(scenario.options.nodes, 0)]) {
             let by = removals.iter().rfind(|it| it.0 < at_us).and_then(|it| it.1);
+            // A status ends the step that it tells of, and a violation in that step is dated before it.
+            let at_us = at_us.saturating_sub(1);
             brought.extend(Need::of_voters(count).map(|need| Brought { need, at_us, by }));
         }
         Had {
