@@ -279,7 +279,8 @@ fn a_red_bug_does_not_end_the_tries_of_a_fixed_one() {
             "--nodes 1 --nemesis none --workload plain-register --time-limit 10s --rate 100 --min-ok 1";
         let line =
             format!("hunt mykv/mykv.toml --dir hunt --jobs 1 --shrink-time 0s --time-budget 1s {options}");
-        one_line(&output(home.path(), &line))
+        output(home.path(), &line);
+        fs::read_to_string(home.path().join("hunt/index.html")).unwrap()
     };
     night();
     night();
