@@ -51,7 +51,9 @@ impl Listing<'_> {
     /// The finding that lists a case: itself, or the first that shares its cause.
     fn finding_of<'c>(&'c self, case: &'c Case) -> &'c Case {
         let mut earlier = (self.cases.iter()).take_while(|it| case.is_simulated && !std::ptr::eq(*it, case));
-        (earlier.find(|it| it.shares_cause_with(case))).map_or(case, |it| self.finding_of(it))
+        // An ongoing finding must not take in a new symptom, or the result would say that nothing is new.
+        (earlier.find(|it| it.shares_cause_with(case) && it.is_new() == case.is_new()))
+            .map_or(case, |it| self.finding_of(it))
     }
 
     /// A finding, and then the other symptoms of its cause.

@@ -131,7 +131,9 @@ impl HostSearch<'_> {
             is_fickle.fetch_or(differs, Relaxed);
             let (further, warning) = match scenario {
                 // Earlier findings leave half of the time to new ones.
-                Some(it) => shifted::seek(runner, it, (&judged, &cases), &|| is_past(2))?,
+                Some(it) => shifted::seek(runner, it, (&judged, &cases), !self.seeds.is_empty(), &|| {
+                    is_past(2)
+                })?,
                 None => (
                     claims.test(runner, (&judged, &cases), took, &|| is_past(1))?,
                     None,

@@ -16,6 +16,7 @@ const TRIES: usize = 60;
 
 /// Looks for the finding of a `stored` scenario whose run has gone differently, and has had other `cases` or none. It tries other seeds
 /// of that scenario, and new seeds with its variables. Returns the run that has ended that, or else says what the passes are worth.
+/// If it is part of a search, the first run with each other violation is returned too.
 ///
 /// # Errors
 /// When the host can't be started again.
@@ -23,6 +24,7 @@ pub(super) fn seek(
     runner: &mut Runner<'_>,
     stored: &Scenario,
     (judged, cases): (&Judged, &[Case]),
+    is_in_search: bool,
     is_over: &dyn Fn() -> bool,
 ) -> anyhow::Result<(Vec<Further>, Option<String>)> {
     let (hosted, Some(host)) = (runner.hosted, &stored.host) else {
@@ -38,7 +40,7 @@ pub(super) fn seek(
     if !is_shifted || judged.error.is_some() {
         return Ok(Default::default());
     }
-    let (mut runs, mut beside) = (0, BTreeSet::new());
+    let (mut found, mut runs, mut beside) = (Vec::new(), 0, BTreeSet::new());
     let others = neighbours(stored).skip(1).take(TRIES);
     for (other, draws) in others.flat_map(|it| [(it.clone(), false), (it, true)]) {
         if is_over() {
@@ -54,9 +56,15 @@ pub(super) fn seek(
         let failing = other.cases(hosted).into_iter().filter(Case::fails);
         let (sought, others): (Vec<_>, Vec<_>) = failing.partition(is_sought);
         if !sought.is_empty() || other.error.is_some() {
-            return Ok((vec![(sought, other)], None));
+            let others = if is_in_search { others } else { Vec::new() };
+            found.push(([sought, others].concat(), other));
+            return Ok((found, None));
         }
+        let before = beside.len();
         beside.extend(others.iter().filter(|it| !has_come(&it.symptom)).map(Case::name));
+        if is_in_search && beside.len() > before {
+            found.push((others, other));
+        }
     }
     let runs = counted(runs, "further run");
     let mut warning = match symptom {
@@ -75,7 +83,7 @@ pub(super) fn seek(
         let names = Vec::from_iter(beside).join("; ");
         warning += &format!(". These runs had other violations, which a search reports: {names}");
     }
-    Ok((Vec::new(), Some(printable(&warning).into_owned())))
+    Ok((found, Some(printable(&warning).into_owned())))
 }
 
 fn with_variables(mut scenario: Scenario, of: &HostScenario) -> Scenario {
