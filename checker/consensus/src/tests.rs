@@ -186,6 +186,7 @@ fn a_step_that_a_correct_design_may_take_is_only_doubted() {
     let cases = "\
 durable-first: c ask term=3 last=[1,1]
 promise-kept: b stored term=2 vote=[2,'']; b start term=2 vote=[2,''] entries=[[1,1,['a','b','c']],[2,2,20]]
+vote-was-asked: a stored term=3 vote=[3,'c']
 read-up-to-date: a stored entries=[[3,2,30]]; b stored entries=[[3,2,30]]; b ack term=2 last=3; b apply entry=[3,2,30]; a read id=1; a serve id=1 index=2";
     for (name, rest) in cases.lines().filter_map(|it| it.split_once(": ")) {
         let checker = checked(&after_beginning(rest));

@@ -113,7 +113,9 @@ fn lost_entry(
         .filter(|it| released_acks.get(&event.by) != Some(&it.1))?;
     // An entry that it never stored breaks another invariant.
     let had_it = event.kind == Kind::Start || before.holds(acked);
-    (cluster.led_term <= term && had_it && !now.holds(acked)).then(|| {
+    // A new leader of Sequence Paxos adopts a log before it proposes anything.
+    let led_term = cluster.led_term.max(now.accepted.unwrap_or(0));
+    (led_term <= term && had_it && !now.holds(acked)).then(|| {
         Breach::new(
             format!("entry {}, which it had acknowledged in term {term}", acked.index),
             [line],

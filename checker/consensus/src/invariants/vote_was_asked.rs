@@ -36,6 +36,10 @@ fn check(
             "{did} a vote for {0} in term {term}, although {0} had not asked for votes in that term",
             cluster.label(to)
         );
-        Breach::new(what, [before.term_line]).needing(ASK | PROPOSE)
+        // A vote that is left over from an earlier term would be for this node itself.
+        let steps_down = *term > before.term && before.vote.as_ref().is_some_and(|it| it.1 == event.by);
+        let condition = "it has that vote from an answer of that node, and compares logs before each grant";
+        (Breach::new(what, [before.term_line]).needing(ASK | PROPOSE))
+            .safe_if(steps_down.then_some(condition))
     })
 }

@@ -101,6 +101,40 @@ promise-kept: C_SYNCS; b stored accepted=23; b start term=23 accepted=11 entries
 }
 
 #[test]
+fn a_new_leader_of_sequence_paxos_may_cut_what_it_has_acknowledged_for_the_log_of_a_silent_one() {
+    let start = |node| {
+        format!(
+            "{node} start protocol='sequence-paxos' term=0 accepted=0 entries=[] voters=['a','b','c','d','e']"
+        )
+    };
+    let wins = |leader: &str, ballot, voters: [&str; 2]| {
+        let vote = format!("stored term={ballot} vote=[{ballot},'{leader}']");
+        let grants = voters.map(|it| format!("{it} {vote}; {it} grant term={ballot} to='{leader}'"));
+        format!(
+            "{leader} {vote}; {leader} ask term={ballot}; {}",
+            grants.join(";")
+        )
+    };
+    let beginning = [
+        ["a", "b", "c", "d", "e"].map(start).join(";"),
+        wins("a", 11, ["b", "c"]),
+        "a stored accepted=11 entries=[[1,11,10]]; a propose term=11".into(),
+        "b stored accepted=11 entries=[[1,11,10]]; b ack term=11 last=1".into(),
+        wins("c", 23, ["d", "e"]),
+        "c stored accepted=23".into(),
+    ];
+    let cases = "\
+it has won: B_WINS; b stored accepted=32 delete=[1,1]
+the cut outlives its line: B_WINS; b start term=32 accepted=32 entries=[]
+promise-kept: b stored term=32 vote=[32,'b']; b ask term=32; b stored accepted=32 delete=[1,1]";
+    judge_cases(
+        &beginning.join(";"),
+        &[("B_WINS", &wins("b", 32, ["c", "d"]))],
+        cases,
+    );
+}
+
+#[test]
 fn a_log_of_sequence_paxos_is_accepted_as_a_whole() {
     let cases = "\
 a kept entry counts in the new ballot: C_ASKS; A_PROMISES; c stored accepted=23 entries=[[1,23,10],[2,23,20]]; c propose term=23; a stored accepted=23; c commit last=2

@@ -4,7 +4,7 @@ use omnipaxos::ballot_leader_election::Ballot;
 use omnipaxos::messages::sequence_paxos::{AcceptDecide, AcceptSync, Decide, PaxosMessage, PaxosMsg};
 use partita_host::Io;
 
-use crate::command::Command;
+use crate::command::{Command, EncodedLists};
 use crate::storage::{Change, State};
 
 /// A ballot as one number, in the same order. Priorities are 0 or 1, and nodes are fewer than 100.
@@ -22,6 +22,10 @@ pub fn start(io: &Io, state: &State) {
     ];
     members.extend(state.snapshot.is_some().then(|| snapshot(state)));
     io.trace("start", members.join(","));
+    // The last process may have died between the write of a snapshot and its report.
+    if let Some(lists) = state.snapshot.as_ref().filter(|_| io.traces()) {
+        capture(io, state.compacted, lists);
+    }
 }
 
 /// Reports one atomic write. `state` is what it has led to.
@@ -40,8 +44,7 @@ pub fn stored(io: &Io, changes: &[Change], old_last_slot: usize, state: &State) 
             Change::Append(commands) if !commands.is_empty() => entries(state, commands.len()),
             Change::Snapshot(Some(lists)) => {
                 // The library makes its snapshots itself, so this is the first sight of one.
-                let (index, checksum) = (state.compacted, lists.decode().checksum());
-                io.trace("capture", format_args!(r#""index":{index},"state":{checksum}"#));
+                capture(io, state.compacted, lists);
                 snapshot(state)
             }
             _ => continue,
@@ -50,6 +53,11 @@ pub fn stored(io: &Io, changes: &[Change], old_last_slot: usize, state: &State) 
     if !members.is_empty() {
         io.trace("stored", members.join(","));
     }
+}
+
+fn capture(io: &Io, index: usize, lists: &EncodedLists) {
+    let checksum = lists.decode().checksum();
+    io.trace("capture", format_args!(r#""index":{index},"state":{checksum}"#));
 }
 
 fn promise(ballot: Ballot) -> String {

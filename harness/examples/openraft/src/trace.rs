@@ -101,7 +101,8 @@ pub fn start<'a>(
         .map(|meta| format!(",{}", snapshot(meta)))
         .unwrap_or_default();
     // A follower may apply an entry before its leader has stored the commit index, but no client sees that state.
-    let design = r#""allows":["read-up-to-date"],"reports":["follow","members"]"#;
+    // The answer to a snapshot may tell of a vote that is not yet stored, but each grant compares the logs.
+    let design = r#""allows":["read-up-to-date","vote-was-asked"],"reports":["follow","members"]"#;
     io.trace("start", format_args!("{vote},{entries}{snapshot},{design}"));
 }
 
