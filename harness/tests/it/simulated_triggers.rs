@@ -50,6 +50,19 @@ fn two_causes_of_one_crash_are_its_variants_and_their_suppression_names_only_wha
 }
 
 #[test]
+fn a_default_stays_in_the_trigger_if_the_search_avoids_one_of_its_other_values() {
+    let Some(sample) = Sample::new() else { return };
+    sample.edit("toy.toml", "sync = [1]", "sync = [1]\nmode = ['local', 'shared', 'none']");
+    sample.at_request(&["assert request < 3 or self.io.variables['mode'] == 'none'"]);
+    let found = sample.simulate(1, "--seeds 100 --shrink-time 10m");
+    let case = &failing(&found)[0]["cases"][0];
+    let mut triggers = case["or_needs"].as_array().unwrap().clone();
+    triggers.push(case["needs"].clone());
+    triggers.sort_by_key(Value::to_string);
+    assert_eq!(triggers, [json!(["mode=local"]), json!(["mode=shared"])]);
+}
+
+#[test]
 fn a_symptom_that_comes_without_the_trigger_is_new_although_every_seed_was_suppressed() {
     let Some(sample) = Sample::new() else { return };
     sample.edit("node.py", SENDS, "if False:");

@@ -77,10 +77,10 @@ pub(super) fn neighbours(scenario: &Scenario) -> impl Iterator<Item = Scenario> 
     })
 }
 
-/// A scenario that has the same finding, as small as it gets in these trials.
-pub(super) fn shrink(trials: &Trials<'_>, scenario: &Scenario) -> Scenario {
+/// A scenario that has the same finding, as small as it gets in these trials. It keeps away from the triggers of what is `explained`.
+pub(super) fn shrink(trials: &Trials<'_>, scenario: &Scenario, explained: Option<&Case>) -> Scenario {
     let hosted = trials.hosted;
-    // For `minimize`, a run violates a property if it has the finding. A suppressed one would be another bug.
+    // For `minimize`, a run violates a property if it has the finding. A suppressed or explained one would be another bug.
     let run = |scenario: &Scenario, overrides| {
         if scenario.options.nodes < hosted.host.least_nodes.unwrap_or(1) {
             return nothing_found(scenario.seed);
@@ -89,7 +89,8 @@ pub(super) fn shrink(trials: &Trials<'_>, scenario: &Scenario) -> Scenario {
             return nothing_found(scenario.seed);
         };
         let end_us = judged.run.recorded.report.virtual_us;
-        let case = judged.case(hosted, trials.signature).filter(Case::fails);
+        let is_new = |it: &Case| it.fails() && explained.is_none_or(|case| !case.explains(&it.had()));
+        let case = judged.case(hosted, trials.signature).filter(is_new);
         let violation = case.map(|it| Violation {
             time_us: it.site.latest().map_or(end_us, |it| it / 1_000),
             property: "finding",

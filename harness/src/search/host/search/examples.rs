@@ -171,19 +171,20 @@ impl HostSearch<'_> {
             return whole;
         }
         let trials = Trials::new(self.hosted, signature, is_over);
-        let small = shrink::shrink(&trials, &first.scenario);
+        let small = shrink::shrink(&trials, &first.scenario, None);
         let Some((mut case, judged)) = runner.replay(&small, true).ok().and_then(with_case) else {
             return whole;
         };
         (case.steps, case.was_shrunk) = (shrink::steps(&judged.scenario), true);
-        match trigger::of(&trials, &small, &whole.0.had(), &sightings.0) {
+        let avoided = trigger::avoided(self.hosted, &sightings.0);
+        match trigger::of(&trials, &small, &whole.0.had(), &sightings.0, &avoided) {
             Some((trigger, others)) => {
                 case.circumstances =
                     without_milder(&(&(&case.had() - &case.defaults) - &with_milder(&trigger)));
                 (case.trigger, case.shrank) = (trigger, Shrank::Fully);
                 others.into_iter().for_each(|it| case.add_variant(it));
                 case.other_symptoms = trials.other_symptoms(&small);
-                add_variants(&trials, &mut case, sightings);
+                add_variants(&trials, &mut case, sightings, &avoided);
             }
             None if is_over() => {
                 let size = &case.steps[0];
@@ -219,12 +220,16 @@ impl HostSearch<'_> {
 }
 
 /// Shrinks seeds that had the finding's symptom without its trigger. They may be of another bug.
-fn add_variants(trials: &Trials<'_>, case: &mut Case, (had, scenarios): &Sightings) {
+fn add_variants(trials: &Trials<'_>, case: &mut Case, (had, scenarios): &Sightings, avoided: &Trigger) {
     let mut sightings = had.iter().zip(scenarios);
     for _ in 0..SHRUNK_VARIANTS_MAX {
+        let unexplained = Vec::from_iter(had.iter().filter(|it| !case.explains(it)).cloned());
         let proved = sightings
             .find(|it| !case.explains(it.0))
-            .and_then(|(whole, scenario)| trigger::of(trials, &shrink::shrink(trials, scenario), whole, had));
+            .and_then(|(whole, scenario)| {
+                let small = shrink::shrink(trials, scenario, Some(case));
+                trigger::of(trials, &small, whole, &unexplained, avoided)
+            });
         let Some((trigger, others)) = proved else {
             return;
         };
