@@ -54,7 +54,7 @@ pub use partita_target::{
 };
 
 pub use definition::shipped::{SHIPPED, Shipped};
-pub use definition::{Host, keys};
+pub use definition::{Host, HostPromise, keys};
 pub use drop_root::{AS_USER, run_as_user};
 pub use maelstrom::NAME as MAELSTROM;
 pub use maelstrom::is_reserved_name;

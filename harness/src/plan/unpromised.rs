@@ -78,7 +78,20 @@ pub(crate) fn fault_of(entry: &str, has: &str) -> anyhow::Result<&'static dyn Fa
 
 pub(super) fn check(target: &dyn Target) -> anyhow::Result<()> {
     let facts = target.facts();
-    for entry in facts.run_defaults.without_faults.iter().filter(|it| *it != REST) {
+    let is_of_host = |entry: &str| {
+        entry == REST
+            || facts
+                .run_defaults
+                .host_faults
+                .iter()
+                .any(|it| it == named(entry).0)
+    };
+    for entry in facts
+        .run_defaults
+        .without_faults
+        .iter()
+        .filter(|it| !is_of_host(it))
+    {
         let has = format!("`without_faults` of `{}` has `{entry}`", target.name());
         let (without_role, role) = fault::split_role(entry);
         let fault = fault_of(without_role, &has)?;

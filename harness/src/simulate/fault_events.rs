@@ -56,6 +56,8 @@ fn details(fault: &Fault) -> String {
         Fault::Loss(percent) | Fault::Duplicate(percent) | Fault::Reorder(percent) => {
             format!("{percent} % of the messages")
         }
+        Fault::ReorderRare(percent) => format!("{percent} % of the messages of rare kinds"),
+        Fault::ChangeMembers { .. } => Vec::from_iter(fault.parts().iter().map(Fault::to_string)).join(", "),
         Fault::Rest => "the clients send nothing".into(),
         Fault::Storm => "many messages are lost, repeated or late".into(),
         _ => names(fault.nodes()).join(", "),
@@ -95,7 +97,13 @@ fn effect(fault: &Fault) -> FaultEffect {
         Fault::Stop(_) => "stopped",
         Fault::AddLearner(_) => "added as a learner",
         Fault::Demote(_) => "made a learner",
+        Fault::ChangeMembers { .. } => "named in a change of the members",
+        Fault::Action { name, .. } => &format!("asked for the action {name}"),
+        Fault::FailurePoint { name, .. } => &format!("exposed to the failure point {name}"),
+        Fault::StuckDisk(_) => "left with a disk that ends no write",
+        Fault::RepeatRequest(_) => "given an append once more",
         Fault::Hold { .. }
+        | Fault::ReorderRare(_)
         | Fault::Loss(_)
         | Fault::Duplicate(_)
         | Fault::Reorder(_)

@@ -45,6 +45,7 @@ mod formats;
 mod generated_pages;
 mod groups;
 mod history_formats;
+mod host_declarations;
 mod host_promises;
 mod hosts;
 mod hunting;

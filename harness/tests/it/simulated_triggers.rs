@@ -52,7 +52,11 @@ fn two_causes_of_one_crash_are_its_variants_and_their_suppression_names_only_wha
 #[test]
 fn a_default_stays_in_the_trigger_if_the_search_avoids_one_of_its_other_values() {
     let Some(sample) = Sample::new() else { return };
-    sample.edit("toy.toml", "sync = [1]", "sync = [1]\nmode = ['local', 'shared', 'none']");
+    sample.edit(
+        "toy.toml",
+        "sync = [1]",
+        "sync = [1]\nmode = ['local', 'shared', 'none']",
+    );
     sample.at_request(&["assert request < 3 or self.io.variables['mode'] == 'none'"]);
     let found = sample.simulate(1, "--seeds 100 --shrink-time 10m");
     let case = &failing(&found)[0]["cases"][0];

@@ -80,11 +80,11 @@ pub(crate) enum Request {
         request: RequestId,
         what: Administration,
     },
-    /// Make this node a learner, which is a voter or else no member. The built-in protocols have no such request.
-    MakeLearner {
+    /// A request of the operator that only a user's host has: its command, and the words after the node and the request.
+    OfHost {
         request: RequestId,
-        node: NodeId,
-        is_voter: bool,
+        command: &'static str,
+        arguments: String,
     },
 }
 
@@ -100,7 +100,9 @@ impl Request {
                 }
             }
             Request::Administer { what, .. } => what.to_string(),
-            Request::MakeLearner { node, .. } => format!("make {node} a learner"),
+            Request::OfHost {
+                command, arguments, ..
+            } => format!("{command} {arguments}"),
         }
     }
 }

@@ -52,8 +52,8 @@ mod trace;
 pub use baseline_conditions::Stress;
 pub use host::forgetting::remembers_through_crash;
 pub use host::node_log::{NodeEntry, Seen};
-pub use host::piped::{Call, CallOutcome, Pipe};
-pub use host_scenario::{HostScenario, Shown};
+pub use host::piped::{Call, CallOutcome, FailedAssertion, Pipe};
+pub use host_scenario::{Absence, HostScenario, Shown};
 pub use invariants::{Invariant, Observed};
 pub use load::{ClientEvent, ClientEventKind, ClientRequest, ClientResponse, Lists, Load, Registers};
 pub use long_fault::long_fault;
@@ -65,7 +65,7 @@ pub use run_result::{Counts, Report, Violation};
 pub use scenario::Scenario;
 pub use seed_search::{Failure, find_failure, find_failure_guided};
 pub use simulation::{
-    FaultRecord, HostRun, HostSettings, Overrides, Phase, Recorded, is_ruled_out, simulate, simulate_host,
-    simulate_with,
+    FaultRecord, HostPromises, HostRun, HostSettings, Overrides, Phase, Recorded, is_ruled_out, simulate,
+    simulate_host, simulate_with,
 };
 pub use trace::{EventKind, TraceEvent};

@@ -43,6 +43,18 @@ impl Violation {
     pub const COMING_BACK: &str = "coming back";
     /// The property that nodes don't answer each other without end.
     pub const BOUNDED_TRAFFIC: &str = "bounded traffic";
+    /// The property that a clean stop of a host's node ends.
+    pub const STOP_ENDS: &str = "stop-ends";
+    /// The promise that each member of a healthy cluster answers all its requests.
+    pub const CALLS_RETURN: &str = "calls-return";
+    /// The promise that a node answers all its requests before a clean stop ends.
+    pub const CALLS_RETURN_AT_STOP: &str = "calls-return-at-stop";
+    /// The promise that a cluster without faults keeps its leader.
+    pub const CALM_LEADER: &str = "calm-leader";
+    /// The same promise, if the leader is asked to hand over to a learner.
+    pub const LEARNER_HANDOVER: &str = "calm-leader-beside-learner";
+    /// The promise that such a cluster makes the voter its leader that it is asked to.
+    pub const HANDOVER: &str = "handover";
     /// In place of a property: the [`Pipe`](crate::Pipe) to a host has failed.
     pub const PIPE: &str = "pipe";
     /// In place of a property: a host has written a line that is no effect.

@@ -97,6 +97,38 @@ pub enum Fault {
     AddLearner(NodeId),
     /// The operator asks to make this voter of a host a learner.
     Demote(NodeId),
+    /// The operator asks the leader of a host for one change of several members.
+    ChangeMembers {
+        /// Those that become voters come first. They are started if necessary.
+        nodes: Vec<NodeId>,
+        /// How many become voters.
+        added: usize,
+        /// Whether the others become learners. Otherwise they are removed.
+        demotes: bool,
+    },
+    /// The operator asks a node for an action that its host has named.
+    Action {
+        /// The name of the action.
+        name: String,
+        /// The node.
+        node: NodeId,
+        /// A second node, for an action that needs one.
+        other: NodeId,
+    },
+    /// A failure point that a host has named is armed at a node, until the fault or the node's process ends.
+    FailurePoint {
+        /// The name of the failure point.
+        name: String,
+        /// The node.
+        node: NodeId,
+    },
+    /// No write of these nodes ends before the fault does.
+    #[serde(rename = "stuck-fsync")]
+    StuckDisk(Vec<NodeId>),
+    /// A node of a host gets a recent append once more, as from a client that has retried.
+    RepeatRequest(NodeId),
+    /// This percentage of a host's messages of rare kinds comes late.
+    ReorderRare(u8),
 }
 
 /// `kill n1, n2`, `partition n1 | n2, n3`.
@@ -117,6 +149,14 @@ impl fmt::Display for Fault {
             Fault::Loss(percent) | Fault::Duplicate(percent) | Fault::Reorder(percent) => {
                 write!(f, " of {percent} % of the messages")
             }
+            Fault::ReorderRare(percent) => write!(f, " of {percent} % of the messages of rare kinds"),
+            Fault::ChangeMembers { .. } => {
+                write!(
+                    f,
+                    " ({})",
+                    Vec::from_iter(self.parts().iter().map(Fault::to_string)).join(", ")
+                )
+            }
             _ if self.nodes().is_empty() => Ok(()),
             _ => write!(f, " {}", list(self.nodes())),
         }
@@ -125,7 +165,7 @@ impl fmt::Display for Fault {
 
 impl Fault {
     /// Its name in traces, reports and scenario files.
-    pub fn name(&self) -> &'static str {
+    pub fn name(&self) -> &str {
         match self {
             Fault::Kill(_) => "kill",
             Fault::KillAtSync(_) => "kill-in-sync",
@@ -152,18 +192,54 @@ impl Fault {
             Fault::Stop(_) => "stop",
             Fault::AddLearner(_) => "add-learner",
             Fault::Demote(_) => "demote",
+            Fault::ChangeMembers { .. } => "change-members",
+            Fault::Action { name, .. } | Fault::FailurePoint { name, .. } => name,
+            Fault::StuckDisk(_) => "stuck-fsync",
+            Fault::RepeatRequest(_) => "repeat-request",
+            Fault::ReorderRare(_) => "reorder-rare",
         }
     }
 
     /// The name of the fault of real runs that includes it. Suppressions and `without_faults` go by that.
-    pub fn family(&self) -> &'static str {
+    pub fn family(&self) -> &str {
         match self {
             Fault::KillAtSync(_) => "kill",
             Fault::CrashAtSync(_) => "power-cut",
             Fault::Echo(_) => "duplicate",
-            Fault::AddMember(_) | Fault::RemoveMember(_) | Fault::AddLearner(_) => "membership",
+            Fault::ReorderRare(_) => "reorder",
+            Fault::AddMember(_)
+            | Fault::RemoveMember(_)
+            | Fault::AddLearner(_)
+            | Fault::ChangeMembers { .. } => "membership",
             _ => self.name(),
         }
+    }
+
+    /// The single changes of a change of several members, or else the fault itself.
+    pub fn parts(&self) -> Vec<Fault> {
+        let Fault::ChangeMembers {
+            nodes,
+            added,
+            demotes,
+        } = self
+        else {
+            return vec![self.clone()];
+        };
+        let part = |(at, &node): (usize, &NodeId)| match (at < *added, demotes) {
+            (true, _) => Fault::AddMember(node),
+            (false, true) => Fault::Demote(node),
+            (false, false) => Fault::RemoveMember(node),
+        };
+        nodes.iter().enumerate().map(part).collect()
+    }
+
+    /// Whether it is a request to a node, which that may refuse.
+    pub fn is_request(&self) -> bool {
+        self.changes_members()
+            || matches!(
+                self,
+                Fault::Transfer(_) | Fault::Snapshot(_) | Fault::Action { .. }
+            )
     }
 
     /// The same fault, with a kill in place of a power cut.
@@ -186,6 +262,8 @@ impl Fault {
         match self {
             Fault::Kill(nodes)
             | Fault::Crash(nodes)
+            | Fault::StuckDisk(nodes)
+            | Fault::ChangeMembers { nodes, .. }
             | Fault::Partition { one: nodes, .. }
             | Fault::Hold { one: nodes, .. } => nodes,
             Fault::Storm
@@ -193,6 +271,7 @@ impl Fault {
             | Fault::Loss(_)
             | Fault::Duplicate(_)
             | Fault::Reorder(_)
+            | Fault::ReorderRare(_)
             | Fault::Rest => &[],
             Fault::KillAtSync(node)
             | Fault::CrashAtSync(node)
@@ -209,6 +288,9 @@ impl Fault {
             | Fault::Stop(node)
             | Fault::AddLearner(node)
             | Fault::Demote(node)
+            | Fault::Action { node, .. }
+            | Fault::FailurePoint { node, .. }
+            | Fault::RepeatRequest(node)
             | Fault::Snapshot(node) => std::slice::from_ref(node),
         }
     }

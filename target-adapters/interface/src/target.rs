@@ -252,6 +252,8 @@ pub struct RunDefaults {
     pub value_size: Option<&'static str>,
     /// Faults that sets leave out, because the system does not promise to stay consistent under them.
     pub without_faults: &'static [String],
+    /// The faults that only its simulated host has. `without_faults` and suppressions may name them.
+    pub host_faults: &'static [String],
     /// `--workload`: a name, or the absolute path of a script.
     pub workload: Option<&'static str>,
     /// The model for that workload.

@@ -36,7 +36,7 @@ pub fn keys() -> Vec<Setting> {
                 waits_for_first ports version diagnostics stop user;
         ),
         settings!(Host, within("host");
-            [Elsewhere, Elsewhere, Obeyed]: command recovery_limit;
+            [Elsewhere, Elsewhere, Obeyed]: command recovery_limit actions failure_points promises needs_all_nodes;
         ),
         settings!(Cluster, within("cluster");
             [Obeyed, Obeyed, Obeyed]: least_nodes recovery_limit;

@@ -84,6 +84,7 @@ use self::setup_steps::LifeCycle;
 use self::shipped_role::ShippedRole;
 use self::spawn_command::CommandSpec;
 use self::status_observer::DefinedObserver;
+pub use self::toml_schema::HostPromise;
 use self::validated::{Clients, Definition, NodeSpec, RoleSpec};
 use crate::client_skeleton::Driver;
 use crate::constant_methods_macro::facts;

@@ -181,6 +181,42 @@ pub(super) struct Node {
 pub(super) struct Host {
     pub(super) command: Command,
     pub(super) recovery_limit: Option<Text>,
+    #[serde(default)]
+    pub(super) actions: Vec<Text>,
+    #[serde(default)]
+    pub(super) failure_points: Vec<Text>,
+    #[serde(default)]
+    pub(super) promises: Vec<HostPromise>,
+    #[serde(default)]
+    pub(super) needs_all_nodes: bool,
+}
+
+impl Host {
+    /// The names of the faults that it adds to the simulator's.
+    pub(super) fn faults(&self) -> impl Iterator<Item = String> {
+        let repeats = self
+            .promises
+            .contains(&HostPromise::AppliesOnce)
+            .then(|| "repeat-request".into());
+        let own = self.actions.iter().chain(&self.failure_points);
+        own.map(|it| it.get_ref().clone()).chain(repeats)
+    }
+}
+
+/// What only some libraries promise in a simulation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum HostPromise {
+    /// Each request gets an answer once the cluster is healthy.
+    CallsReturn,
+    /// Each request gets an answer before a clean stop of its node ends.
+    CallsReturnAtStop,
+    /// A cluster without faults keeps its leader.
+    CalmLeader,
+    /// Such a cluster makes the voter its leader that it is asked to.
+    Handover,
+    /// An append that comes twice is applied once.
+    AppliesOnce,
 }
 
 /// The commands of a fault.

@@ -193,7 +193,7 @@ impl SearchOutcome<'_> {
         text += &claims::text(&totals.claims);
         text.extend(totals.shifted.iter().map(|it| format!("  {it}\n")));
         text.extend(totals.gaps().iter().map(|it| format!("  not tested: {it}\n")));
-        text.extend(totals.repeat_warning().map(|it| format!("  {it}\n")));
+        text.extend(totals.warnings().iter().map(|it| format!("  {it}\n")));
         text += &arguments.way_to_go_on(&totals.tally);
         text.extend(
             self.kept
@@ -218,6 +218,7 @@ impl SearchOutcome<'_> {
             "not_tested": totals.gaps(),
             "suppressions": totals.claims,
             "test_seconds": totals.time_of_tests.as_secs_f64(),
+            "warnings": totals.warnings(),
             "shifted": totals.shifted,
             "unrepeated_seed": totals.unrepeated,
             "cluster_seconds": totals.virtual_us as f64 / 1e6,

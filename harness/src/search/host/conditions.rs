@@ -98,7 +98,7 @@ fn of_fault(record: &FaultRecord, run: &HostRun, names: &[String]) -> Option<Imp
     let mut during = record.time_us * 1_000..healed.map_or(u64::MAX, |it| it.time_us * 1_000 + 1);
     let (mut nodes, mut links) = (indexes(record.fault.nodes()), Vec::new());
     match &record.fault {
-        Fault::Snapshot(_) | Fault::Echo(_) => return None,
+        Fault::Snapshot(_) | Fault::Echo(_) | Fault::RepeatRequest(_) => return None,
         Fault::Partition { other, .. } | Fault::Hold { other, .. } => {
             let others = indexes(other);
             links.extend(
@@ -111,7 +111,7 @@ fn of_fault(record: &FaultRecord, run: &HostRun, names: &[String]) -> Option<Imp
         Fault::ClockJump {
             by_ms: by_ms @ ..0, ..
         } => during.end = during.start + by_ms.unsigned_abs() * MS,
-        Fault::Transfer(_) => nodes = (0..names.len()).collect(),
+        Fault::Transfer(_) | Fault::Action { .. } => nodes = (0..names.len()).collect(),
         _ if nodes.is_empty() => nodes = (0..names.len()).collect(),
         _ => {}
     }

@@ -5,10 +5,10 @@ use std::process::ExitStatus;
 use std::time::Instant;
 
 use partita_checker::{Model, ObjectLevel};
-use partita_history::{EventType, OpEvent, Value};
+use partita_history::{EventType, OpEvent, Value, clock, counted, printable};
 use partita_nemesis::UnexpectedExit;
 use partita_protocols::NodeId;
-use partita_simulator::{Call, CallOutcome, HostRun, Scenario, Seen, Violation};
+use partita_simulator::{Call, CallOutcome, FailedAssertion, HostRun, Scenario, Seen, Violation};
 use partita_stored_run::evidence::expected::{Checking, Expected};
 use partita_stored_run::evidence::recovery_failure::{RecoveryCause, RecoveryFailure};
 use partita_stored_run::evidence::{Crash, Evidence, Identity, Load, Recovery};
@@ -23,6 +23,8 @@ use crate::text::refusals::Refusals;
 
 /// Stands for the node of a crash, if the host has named none.
 const SOME_NODE: &str = "the host";
+/// The invariant that a host which computes without end breaks.
+const NO_ENDLESS_LOOP: &str = "no-endless-loop";
 /// The error of a call that has not ended.
 const NO_ANSWER: &str = "no answer";
 
@@ -207,6 +209,7 @@ pub(super) fn of_run(
         Some(violation) => with_ending(evidence, violation, run, scenario),
         None => evidence,
     };
+    add_assertions(&mut evidence, run);
     evidence.exits.crashes = unasked_exits(run).into_iter().chain(crash).collect();
     evidence.results.not_exercised.extend(run.sole_leader.map(|it| {
         format!("no node but {it} has ever tried to lead, so no failover was tested. If the leader is never replaced, write fixed_leader = true under [status]")
@@ -279,14 +282,61 @@ fn with_ending(
             nodes: violation.node.iter().map(ToString::to_string).collect(),
             ..RecoveryFailure::of(RecoveryCause::NodeDoesNotServe, what)
         }),
+        // These come after the final read.
+        Violation::CALLS_RETURN
+        | Violation::CALLS_RETURN_AT_STOP
+        | Violation::CALM_LEADER
+        | Violation::LEARNER_HANDOVER
+        | Violation::HANDOVER => {
+            add_broken_invariant(&mut evidence, run, (violation.property, violation.node), what);
+        }
         property => {
             (evidence.load.ended, *recovery) = (EndReason::Violation, Recovery::unfinished(None));
-            if property == Violation::BOUNDED_TRAFFIC {
-                let site = Site::new(Some(violation.time_us * 1_000), &evidence.run.nodes);
-                evidence.watched.broken_invariant = Some((property.into(), site));
-                evidence.watched.invariants = Some(CheckOutcome::Invalid(what));
+            if [Violation::BOUNDED_TRAFFIC, Violation::STOP_ENDS].contains(&property) {
+                add_broken_invariant(&mut evidence, run, (property, violation.node), what);
             }
         }
     }
     evidence
+}
+
+fn add_broken_invariant(
+    evidence: &mut Evidence,
+    run: &HostRun,
+    (name, node): (&str, Option<NodeId>),
+    what: String,
+) {
+    let nodes = node.map_or(evidence.run.nodes.clone(), |it| vec![it.to_string()]);
+    let site = Site::new(Some(run.recorded.report.virtual_us * 1_000), &nodes);
+    evidence.watched.broken_invariant = Some((name.into(), site));
+    evidence.watched.invariants = Some(CheckOutcome::Invalid(what));
+}
+
+/// The host has computed without end in the last batch of this run. Its `stack` may be empty.
+pub(super) fn add_loop(evidence: &mut Evidence, run: &HostRun, stack: &str) {
+    let at = clock(run.recorded.report.virtual_us * 1_000, 3);
+    let stack = (!stack.is_empty()).then(|| format!(". It was here:\n{stack}"));
+    let what = format!(
+        "at {at} the host began to compute, and had not ended its batch after 15 s of real time{}",
+        stack.unwrap_or_default()
+    );
+    add_broken_invariant(evidence, run, (NO_ENDLESS_LOOP, None), what);
+}
+
+fn add_assertions(evidence: &mut Evidence, run: &HostRun) {
+    let (watched, failed) = (&mut evidence.watched, &run.failed_assertions);
+    let Some(first) = failed.first() else { return };
+    let told = Vec::from_iter(
+        failed
+            .iter()
+            .map(|it| format!("`{}` on {}", printable(&it.name), it.node)),
+    );
+    let count = counted(failed.len() as u64, "assertion");
+    watched.assertions = Some(CheckOutcome::Invalid(format!(
+        "{count} of the system failed: {}",
+        told.join("; ")
+    )));
+    watched.assertion_failed = Some(first.time_us * 1_000);
+    let site = |it: &FailedAssertion| Site::new(Some(it.time_us * 1_000), [&it.node.to_string()]);
+    watched.failed_assertions = failed.iter().map(|it| (it.name.clone(), site(it))).collect();
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use partita_generator::Random;
 use partita_history::FaultEvent;
-use partita_simulator::Scenario;
-use partita_simulator::schedule::Fault;
+use partita_simulator::schedule::{Entry, Fault};
+use partita_simulator::{Absence, Scenario};
 use rand::RngExt;
 use rand::seq::IteratorRandom;
 
@@ -27,7 +27,7 @@ pub(super) struct Had<'a> {
 struct Brought {
     need: Need,
     at_us: u64,
-    /// The position of the fault in the schedule. The founders have none.
+    /// The position of the fault in the schedule, or past its end for that of the recovery. The founders have none.
     by: Option<usize>,
 }
 
@@ -44,14 +44,27 @@ impl<'a> Had<'a> {
             let (by, at_us) = (event.value.id as usize, event.time / 1_000);
             let entry = scenario.schedule.0.get(by).filter(|it| it.fault != Fault::Rest);
             let Some(fault) = entry.map(|it| &it.fault) else {
+                let (need, by) = (
+                    of_absence(scenario).filter(|_| by >= scenario.schedule.0.len()),
+                    Some(by),
+                );
+                brought.extend(need.map(|need| Brought { need, at_us, by }));
                 continue;
             };
             let needs = of_hit(fault.family(), &event.value, &mut earlier).into_iter();
-            let needs = needs.chain([Need::Fault(fault.family().into())]);
+            let parts = fault.parts();
+            let needs = needs.chain(
+                parts
+                    .iter()
+                    .chain([fault])
+                    .map(|it| Need::Fault(it.family().into())),
+            );
             let by = Some(by);
             brought.extend(needs.map(|need| Brought { need, at_us, by }));
-            removals
-                .extend(matches!(fault, Fault::RemoveMember(_) | Fault::Demote(_)).then_some((at_us, by)));
+            let removes = parts
+                .iter()
+                .any(|it| matches!(it, Fault::RemoveMember(_) | Fault::Demote(_)));
+            removals.extend(removes.then_some((at_us, by)));
         }
         for (count, at_us) in voters.chain([(scenario.options.nodes, 0)]) {
             let by = removals.iter().rfind(|it| it.0 < at_us).and_then(|it| it.1);
@@ -118,7 +131,13 @@ impl<'a> Had<'a> {
         // With another fault in its place, more of the run stays as it was.
         let replaces = random.random();
         for at in sources.into_iter().flatten() {
-            let fault = &mut self.scenario.schedule.0[at].fault;
+            let Some(Entry { fault, .. }) = self.scenario.schedule.0.get_mut(at) else {
+                self.scenario
+                    .host
+                    .iter_mut()
+                    .for_each(|it| it.absence = Absence::CutOff);
+                continue;
+            };
             match stand_in(fault, need).filter(|_| replaces) {
                 Some(other) => *fault = other,
                 None => drop(self.dropped.insert(at)),
@@ -132,6 +151,15 @@ impl<'a> Had<'a> {
             self.scenario.schedule.0.remove(at);
         }
         self.scenario
+    }
+}
+
+/// What the fault of the nodes outside the bare majority brings. Each recovery may cut them off, so that is no need.
+fn of_absence(scenario: &Scenario) -> Option<Need> {
+    match scenario.host.as_ref()?.absence {
+        Absence::CutOff => None,
+        Absence::StuckDisk => Some(Need::Fault("stuck-fsync".into())),
+        Absence::Bridge => Some(Need::from("partition:bridge".to_owned())),
     }
 }
 

@@ -31,7 +31,8 @@ use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 use partita_simulator::schedule::Schedule;
-use partita_simulator::{HostScenario, Options, Scenario, is_ruled_out, long_fault};
+use partita_simulator::{Absence, HostScenario, Options, Scenario, is_ruled_out, long_fault};
+use partita_target::Variable;
 use partita_targets::Host;
 use rand::RngExt;
 use rand::seq::IndexedRandom;
@@ -48,6 +49,21 @@ const RECOVERY_LIMIT: Duration = Duration::from_secs(30);
 const LEAST_NODES: usize = 3;
 /// Each seed draws how likely its variables are to leave their first values. Some bugs need several defaults, and others several options.
 const UNUSUAL_SHARES: [f64; 3] = [0.15, 0.4, 0.65];
+
+/// The share of seeds that take the smallest of all sizes together. A seed is too short to reach the usual ones.
+const WITH_SMALLEST_SIZES: f64 = 0.15;
+/// What is wrong with the nodes outside a bare majority, and the share of those majorities that have the last leader.
+const ABSENCES: [Absence; 6] = [
+    Absence::CutOff,
+    Absence::CutOff,
+    Absence::CutOff,
+    Absence::CutOff,
+    Absence::StuckDisk,
+    Absence::Bridge,
+];
+const WITH_LEADER: f64 = 0.2;
+/// The share of seeds that test the promises about a calm cluster.
+const WITH_CALM_END: f64 = 0.25;
 
 /// The share of seeds with one long fault, if the definition promises liveness.
 const WITH_LONG_FAULT: f64 = 0.2;
@@ -163,12 +179,17 @@ impl Hosted {
         let mut host = HostScenario {
             variables: drawn.collect(),
             max_outage_ms: self.max_outage_ms,
-            bare_majority: !self.host.has_fixed_leader,
-            ..HostScenario::default()
+            ..self.draw_recovery(seed)
         };
+        if partita_generator::random(seed, "sizes").random_bool(WITH_SMALLEST_SIZES) {
+            let mut random = partita_generator::random(seed, "smallest sizes");
+            let smallest = |it: &Variable| Some((it.name.clone(), smallest_size(it, random.random())?));
+            host.variables
+                .extend(self.host.variables.iter().filter_map(smallest));
+        }
         let (is_live, outage_ms) = (self.promises_liveness(&host), self.outage_limit_ms(&host));
         // A write that outlasts an election would depose a healthy leader.
-        host.steady_disks = is_live || is_ruled_out(without, "slow-fsync");
+        host.steady_disks = is_live || host.ends_calmly || is_ruled_out(without, "slow-fsync");
         let long_ms = (outage_ms.unwrap_or(0) + LONG_FAULT_EXCESS_MS).min(LONG_FAULT_MS_MAX);
         let schedule = match is_live && random.random_bool(WITH_LONG_FAULT) {
             true => long_fault(seed, &mut options, long_ms),
@@ -204,6 +225,26 @@ impl Hosted {
         }
     }
 
+    /// How the recovery of a seed goes.
+    fn draw_recovery(&self, seed: u64) -> HostScenario {
+        let (mut random, host) = (partita_generator::random(seed, "recovery"), &self.host);
+        let absence = ABSENCES[random.random_range(0..ABSENCES.len())];
+        let has_good_disks = ["slow-fsync", "stuck-fsync"]
+            .iter()
+            .any(|it| is_ruled_out(&host.without_faults, it));
+        let promises = self.promises();
+        HostScenario {
+            bare_majority: !host.needs_all_nodes,
+            keeps_leader: random.random_bool(WITH_LEADER) || host.has_fixed_leader,
+            absence: Some(absence)
+                .filter(|it| *it != Absence::StuckDisk || !has_good_disks)
+                .unwrap_or_default(),
+            waits_for_stops: true,
+            ends_calmly: random.random_bool(WITH_CALM_END) && (promises.calm_leader || promises.handover),
+            ..HostScenario::default()
+        }
+    }
+
     /// The variables of a scenario that don't have their first values.
     fn unusual<'a>(&'a self, scenario: &'a Scenario) -> impl Iterator<Item = (&'a str, &'a str)> {
         self.host.variables.iter().filter_map(|it| {
@@ -215,4 +256,22 @@ impl Hosted {
     fn recovery_limit(&self) -> Duration {
         self.host.recovery_limit.unwrap_or(RECOVERY_LIMIT)
     }
+}
+
+/// The smallest value of a variable that has only whole numbers, and is no switch. A 0 often means that there is no limit, so it is taken
+/// only if it is not the first value, and `may_be_zero`.
+fn smallest_size(variable: &Variable, may_be_zero: bool) -> Option<String> {
+    let sizes = variable
+        .values
+        .iter()
+        .map(|it| Some((it.parse::<u64>().ok()?, it)));
+    let sizes = sizes
+        .collect::<Option<Vec<_>>>()
+        .filter(|all| all.iter().any(|it| it.0 > 1))?;
+    let least = u64::from(!may_be_zero || sizes[0].0 == 0);
+    sizes
+        .into_iter()
+        .filter(|it| it.0 >= least)
+        .min()
+        .map(|it| it.1.clone())
 }

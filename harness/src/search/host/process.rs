@@ -13,14 +13,17 @@ use partita_kernel::child::TiedGroup;
 use partita_simulator::Pipe;
 use partita_targets::Host;
 
-use super::pipes::Pipes;
+use super::pipes::{Overdue, Pipes};
 use crate::text::console::shortened;
 
 /// The version of the interface, and the commands that a host may leave out.
 const VERSION: &str = "1";
-pub(crate) const OPTIONAL_COMMANDS: [&str; 8] = [
-    "tick", "stop", "voter", "learner", "demote", "remove", "transfer", "snapshot",
+pub(crate) const OPTIONAL_COMMANDS: [&str; 10] = [
+    "tick", "stop", "kill", "voter", "learner", "demote", "remove", "change", "transfer", "snapshot",
 ];
+/// How long a host gets to print its stacks, and how many lines of the running one are kept.
+const STACK_LIMIT: Duration = Duration::from_secs(2);
+const STACK_LINES_MAX: usize = 24;
 /// How long a batch may take. The first line may wait for a compiler.
 const BATCH_SECONDS: u64 = 10;
 const START_SECONDS: u64 = 300;
@@ -33,7 +36,7 @@ const QUOTE_MAX: usize = 300;
 pub(super) struct Process {
     pipes: BufReader<Pipes>,
     /// Ends the host and all that it has started.
-    _group: TiedGroup,
+    group: TiedGroup,
     /// Its standard error since the run began.
     errors: File,
     /// The optional commands that it understands.
@@ -46,6 +49,8 @@ pub(super) struct Process {
 pub(super) enum End {
     /// The process has ended by itself, with this on its standard error.
     Crashed(ExitStatus, String),
+    /// It has computed without end. This is the stack of its running thread, or empty.
+    Looped(String),
     Broken(anyhow::Error),
 }
 
@@ -89,7 +94,7 @@ impl Process {
         })?;
         let mut process = Process {
             pipes: BufReader::with_capacity(1 << 16, Pipes::of(child)?),
-            _group: group,
+            group,
             errors,
             commands: Vec::new(),
             complaint: None,
@@ -164,6 +169,13 @@ impl Process {
 
     /// Says why an exchange has failed.
     pub(super) fn end(mut self) -> End {
+        if self.pipes.get_ref().overdue == Some(Overdue::Loops) {
+            // Go and Python print their stacks to the standard error, and Java to the standard output.
+            let _ = self.group.signal(Signal::SIGQUIT);
+            let output = self.pipes.get_mut().rest(STACK_LIMIT);
+            let output = partita_secrets::hide(&String::from_utf8_lossy(&output)).into_owned();
+            return End::Looped(running_stack(&format!("{}\n\n{output}", self.errors())));
+        }
         if let Some(complaint) = self.complaint.take() {
             return End::Broken(anyhow!("the host {complaint}{}", last_words(&self.errors())));
         }
@@ -200,6 +212,19 @@ pub(super) fn is_from_outside(status: ExitStatus) -> bool {
     status.success() || outside.iter().any(|&it| signal == Some(it as i32))
 }
 
+/// The first stack of a dump whose thread runs, as Go, Java or Python mark that.
+fn running_stack(dump: &str) -> String {
+    let marks = [
+        "[running",
+        "java.lang.Thread.State: RUNNABLE",
+        "Current thread 0x",
+    ];
+    let is_marked = |line: &str| marks.iter().any(|it| line.contains(it));
+    let stack = dump.lines().skip_while(|it| !is_marked(it)).skip(1);
+    let lines = stack.take_while(|it| !it.is_empty()).take(STACK_LINES_MAX);
+    Vec::from_iter(lines.map(|it| shortened(&printable(it.trim()), QUOTE_MAX))).join("\n")
+}
+
 fn last_words(errors: &str) -> String {
     let last = errors.lines().rfind(|it| !it.trim().is_empty());
     let last = last.map(|it| shortened(&printable(it), QUOTE_MAX));
@@ -229,7 +254,7 @@ impl Pipe for Process {
         if let std::borrow::Cow::Owned(hidden) = partita_secrets::hide(effects) {
             *effects = hidden;
         }
-        if !is_done && self.pipes.get_ref().is_overdue() {
+        if !is_done && self.pipes.get_ref().overdue == Some(Overdue::Waits) {
             let batch = commands.lines().filter(|it| !it.starts_with("begin "));
             let batch = shortened(&Vec::from_iter(batch).join("; "), QUOTE_MAX);
             self.complaint = Some(format!(

@@ -3,9 +3,9 @@
 use anyhow::{Context, bail};
 use partita_checker::{Model, ObjectLevel};
 use partita_nemesis::fault::split_role;
-use partita_simulator::{HostScenario, Options, Scenario};
-use partita_targets::Host;
+use partita_simulator::{HostPromises, HostScenario, Options, Scenario};
 use partita_targets::ways::{Setting, Treatment, Way};
+use partita_targets::{Host, HostPromise};
 
 use super::{Hosted, WORKLOAD};
 use crate::plan::unpromised::{REST, fault_of};
@@ -13,6 +13,39 @@ use crate::registry::consistency::Consistency;
 
 /// A shorter outage is no violation in a simulation. Its timeouts are drawn, and an election may have to be repeated several times.
 pub(super) const OUTAGE_MS_MIN: u64 = 1_000;
+
+/// The names that scenarios, results and suppressions have for the simulator's own faults.
+const SIMULATED_FAULTS: [&str; 29] = [
+    "kill",
+    "kill-in-sync",
+    "power-cut",
+    "power-cut-in-sync",
+    "crashes",
+    "pause",
+    "stop",
+    "restart",
+    "partition",
+    "hold",
+    "loss",
+    "duplicate",
+    "echo",
+    "reorder",
+    "reorder-rare",
+    "slow-fsync",
+    "stuck-fsync",
+    "clock-skew",
+    "clock-jump",
+    "membership",
+    "add-member",
+    "add-learner",
+    "remove-member",
+    "change-members",
+    "demote",
+    "transfer",
+    "snapshot",
+    "repeat-request",
+    "rest",
+];
 
 /// Why the host can't be simulated under its definition and these options, as a clause that names the setting.
 pub(crate) fn obstacle(host: &Host, options: &[Setting], consistency: Option<Consistency>) -> Option<String> {
@@ -42,7 +75,16 @@ pub(crate) fn obstacle(host: &Host, options: &[Setting], consistency: Option<Con
 /// # Errors
 /// When the definition has an [`obstacle`], or names a fault or a level that does not exist.
 pub(super) fn check(host: &Host) -> anyhow::Result<()> {
-    for entry in host.without_faults.iter().filter(|it| *it != REST) {
+    let own = || host.actions.iter().chain(&host.failure_points);
+    if let Some(name) = own().find(|it| SIMULATED_FAULTS.contains(&it.as_str())) {
+        bail!(
+            "`{name}` in [host] of `{}` is a fault of the simulator: choose another name",
+            host.name
+        );
+    }
+    let is_own =
+        |entry: &str| entry == "repeat-request" || own().any(|it| entry.split(':').next() == Some(it));
+    for entry in host.without_faults.iter().filter(|it| *it != REST && !is_own(it)) {
         fault_of(
             split_role(entry).0,
             &format!("`without_faults` of `{}` has `{entry}`", host.name),
@@ -67,6 +109,17 @@ fn model(level: Option<&str>) -> anyhow::Result<&'static Model> {
 }
 
 impl Hosted {
+    pub(super) fn promises(&self) -> HostPromises {
+        let has = |promise| self.host.promises.contains(&promise);
+        HostPromises {
+            calls_return: has(HostPromise::CallsReturn),
+            calls_return_at_stop: has(HostPromise::CallsReturnAtStop),
+            calm_leader: has(HostPromise::CalmLeader),
+            handover: has(HostPromise::Handover),
+            applies_once: has(HostPromise::AppliesOnce),
+        }
+    }
+
     /// The model by which the calls of this scenario are judged.
     pub(super) fn model(&self, scenario: &Scenario) -> anyhow::Result<&'static Model> {
         let given = scenario.host.as_ref().and_then(|it| it.consistency.as_deref());

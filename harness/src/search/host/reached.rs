@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use partita_checker::Verdict;
+use partita_history::counted;
 use partita_protocols::Role;
-use partita_simulator::schedule::Fault;
-use partita_simulator::{CallOutcome, Phase, Seen, is_ruled_out};
+use partita_simulator::{CallOutcome, Phase, Seen, Violation, is_ruled_out};
 use partita_stored_run::CheckKind;
 use partita_targets::ways::{Treatment, Way};
 
@@ -18,6 +18,9 @@ use super::seed::{Judged, Runner};
 const SERVING_ONE_IN: u64 = 4;
 /// Fewer requests may all have come at bad moments.
 const REFUSALS_MIN: u64 = 10;
+
+/// A single write at rest may be the last of a request.
+const RESTLESS_WRITES: u64 = 2;
 
 /// It counts only the seeds that drew their faults. A stored scenario asks whether one finding is back.
 #[derive(Default)]
@@ -39,7 +42,11 @@ pub(super) struct Reached {
     has_write: bool,
     has_recovered: bool,
     /// By the family of the operator's requests: how many were refused, and how many were not.
-    requests: BTreeMap<&'static str, (u64, u64)>,
+    requests: BTreeMap<String, (u64, u64)>,
+    /// The promises about a calm cluster that no seed has tested yet.
+    untested_promises: Vec<&'static str>,
+    /// The seeds in which the nodes went on writing while no request came.
+    restless: u64,
 }
 
 impl Reached {
@@ -57,7 +64,11 @@ impl Reached {
             .keys
             .iter()
             .filter(|it| it.by(Way::Host) == Treatment::Untested);
-        let of_processes = Vec::from_iter(["assertions"].into_iter().chain(of_processes.map(|it| &*it.name)));
+        let of_processes = Vec::from_iter(
+            ["the assertions of SDKs"]
+                .into_iter()
+                .chain(of_processes.map(|it| &*it.name)),
+        );
         let outage_ms = hosted.promised_outage_ms(hosted.max_outage_ms);
         let promised = [
             (CheckKind::Outage, outage_ms.is_some()),
@@ -75,12 +86,20 @@ impl Reached {
             "{}, which Partita checks only on processes",
             of_processes.join(" and ")
         );
+        let promises = hosted.promises();
         let is_allowed = |family| !is_ruled_out(&host.without_faults, family);
         Ok(Reached {
             known_gaps: (of_commands
                 .into_iter()
                 .chain(of_liveness.map(str::to_owned))
                 .chain([of_processes]))
+            .collect(),
+            untested_promises: [
+                (promises.calm_leader, Violation::CALM_LEADER),
+                (promises.handover, Violation::HANDOVER),
+            ]
+            .into_iter()
+            .filter_map(|it| it.0.then_some(it.1))
             .collect(),
             needs_failover: !host.has_fixed_leader,
             needs_writes: is_allowed("kill"),
@@ -117,10 +136,11 @@ impl Reached {
             checks.any(|it| CheckKind::of(it) == *kind && it.verdict != Verdict::NotExercised)
         };
         self.unchecked.retain(|it| !has_result(it));
-        let is_request =
-            |it: &Fault| it.changes_members() || matches!(it, Fault::Transfer(_) | Fault::Snapshot(_));
-        for record in run.faults.iter().filter(|it| is_request(&it.fault)) {
-            let (refused, others) = self.requests.entry(record.fault.family()).or_default();
+        let broken = run.recorded.report.violation.as_ref().map(|it| it.property);
+        (self.untested_promises).retain(|it| !run.tested_promises.contains(it) && broken != Some(it));
+        self.restless += u64::from(run.writes_at_rest >= RESTLESS_WRITES);
+        for record in run.faults.iter().filter(|it| it.fault.is_request()) {
+            let (refused, others) = self.requests.entry(record.fault.family().into()).or_default();
             *refused += u64::from(record.phase == Phase::REFUSED);
             *others += u64::from(record.phase == Phase::Injected);
         }
@@ -129,7 +149,7 @@ impl Reached {
     /// Why the search has not earned a pass, as a clause.
     pub(super) fn lack(&self) -> Option<&'static str> {
         let are_refused = |families: &[&str]| {
-            let counts = || families.iter().filter_map(|it| self.requests.get(it));
+            let counts = || families.iter().filter_map(|it| self.requests.get(*it));
             counts().all(|it| it.1 == 0) && counts().map(|it| it.0).sum::<u64>() >= REFUSALS_MIN
         };
         let lacks = [
@@ -153,7 +173,7 @@ impl Reached {
             ),
             (
                 are_refused(&["membership", "demote"])
-                    || are_refused(&Vec::from_iter(self.requests.keys().copied())),
+                    || are_refused(&Vec::from_iter(self.requests.keys().map(String::as_str))),
                 "the host refused every change that it was asked for: list only the commands that the library has",
             ),
             (
@@ -171,7 +191,7 @@ impl Reached {
             .iter()
             .filter(|(_, counts)| counts.0 > 0 && counts.1 == 0);
         let refused =
-            listed(refused.map(|it| *it.0)).map(|it| format!("{it}, which the host always refused"));
+            listed(refused.map(|it| it.0.as_str())).map(|it| format!("{it}, which the host always refused"));
         let failover =
             (!self.has_failover).then(|| "failovers, since no status showed a second leader".into());
         self.known_gaps
@@ -179,7 +199,19 @@ impl Reached {
             .cloned()
             .chain(refused)
             .chain(failover)
+            .chain(
+                listed(self.untested_promises.iter().copied())
+                    .map(|it| format!("{it}, since no seed came to a calm end that allowed it")),
+            )
             .collect()
+    }
+
+    /// Says that the nodes write without a reason, if they did in most seeds.
+    pub(super) fn writes_at_rest(&self) -> Option<String> {
+        (2 * self.restless > self.seeds).then(|| {
+            let seeds = counted(self.seeds, "seed");
+            format!("in {} of {seeds} the nodes went on writing after all had caught up, although no request came", self.restless)
+        })
     }
 }
 

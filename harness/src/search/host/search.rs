@@ -71,7 +71,7 @@ pub(crate) struct Totals {
     pub(crate) operations: u64,
     pub(crate) virtual_us: u64,
     /// By name, those that took effect.
-    pub(crate) faults: BTreeMap<&'static str, u64>,
+    pub(crate) faults: BTreeMap<String, u64>,
     /// The invariants that any seed could check, and those that any could not.
     pub(crate) checked: BTreeSet<&'static str>,
     unchecked: BTreeSet<&'static str>,
@@ -126,7 +126,8 @@ impl HostSearch<'_> {
                 None => runner.seed(self.seeds.start + (number - stored), traced)?,
             };
             let (cases, took) = (judged.cases(self.hosted), start.elapsed());
-            let is_repeated = number < stored + REPEATED_SEEDS && judged.error.is_none();
+            let is_repeated =
+                number < stored + REPEATED_SEEDS && judged.error.is_none() && !judged.has_looped;
             let differs = is_repeated && !runner.replay(&judged.scenario, false)?.is_like(&judged);
             is_fickle.fetch_or(differs, Relaxed);
             let (further, warning) = match scenario {
@@ -202,7 +203,7 @@ impl Totals {
         self.operations += succeeded.count() as u64;
         self.virtual_us += report.virtual_us;
         for record in judged.run.faults.iter().filter(|it| it.phase == Phase::Injected) {
-            *self.faults.entry(record.fault.name()).or_default() += 1;
+            *self.faults.entry(record.fault.name().into()).or_default() += 1;
         }
         self.reached.add(judged);
         self.checked.extend(&judged.checked);
@@ -243,11 +244,15 @@ impl Totals {
         .collect()
     }
 
-    /// Says that the host does not repeat its runs, if that was seen.
-    pub(crate) fn repeat_warning(&self) -> Option<String> {
-        self.unrepeated.map(|seed| {
+    /// What is odd about the host, and no violation.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let of_repeats = self.unrepeated.map(|seed| {
             format!("the host did something else when seed {seed} ran again, so its failures may not repeat (docs/reference/hosts.md#repeating-a-seed)")
-        })
+        });
+        of_repeats
+            .into_iter()
+            .chain(self.reached.writes_at_rest())
+            .collect()
     }
 
     pub(crate) fn summary(&self) -> Summary {

@@ -42,6 +42,8 @@ pub(crate) struct Judged {
     pub(crate) scenario: Scenario,
     /// Whether its seed drew them, and it was not a stored scenario.
     pub(super) is_drawn: bool,
+    /// Whether it has ended in an endless loop. That takes too long to be repeated.
+    pub(super) has_looped: bool,
     pub(crate) run: HostRun,
     pub(super) operations: Vec<OpEvent>,
     pub(super) evidence: Evidence,
@@ -130,6 +132,9 @@ impl<'a> Runner<'a> {
         let host = scenario.host.as_ref().context("the scenario is not of a host")?;
         let settings = HostSettings {
             commands: &commands,
+            actions: &hosted.host.actions,
+            failure_points: &hosted.host.failure_points,
+            promises: hosted.promises(),
             scenario: host,
             without_faults: &hosted.host.without_faults,
             least_voters: hosted.host.least_nodes.unwrap_or(1),
@@ -181,16 +186,21 @@ impl<'a> Runner<'a> {
             }
             first => first,
         };
-        let (crash, mut error) = match end {
-            Some(End::Crashed(status, errors)) => (Some(evidence::crash(&run, status, &errors)), None),
-            Some(End::Broken(why)) => (None, Some(why)),
-            None => (None, None),
-        };
+        let (mut crash, mut looped, mut error) = (None, None, None);
+        match end {
+            Some(End::Crashed(status, errors)) => crash = Some(evidence::crash(&run, status, &errors)),
+            Some(End::Looped(stack)) => looped = Some(stack),
+            Some(End::Broken(why)) => error = Some(why),
+            None => {}
+        }
         let scenario = Scenario {
             schedule: run.recorded.schedule.clone(),
             ..scenario.clone()
         };
-        let (evidence, record) = evidence::of_run(hosted, (&scenario, model), &run, crash);
+        let (mut evidence, record) = evidence::of_run(hosted, (&scenario, model), &run, crash);
+        looped
+            .iter()
+            .for_each(|stack| evidence::add_loop(&mut evidence, &run, stack));
         let operations = evidence::operations(&run, model);
         let history = History::from_events(run_directory::events(&operations, &run.faults))?;
         let trace = (hosted.host.writes_trace || !run.trace.is_empty())
@@ -220,6 +230,7 @@ impl<'a> Runner<'a> {
             error: error.map(|it| format!("in seed {}, {it:#}", scenario.seed)),
             scenario,
             is_drawn: false,
+            has_looped: looped.is_some(),
             run,
             operations,
             evidence,

@@ -4,8 +4,9 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 
 use partita_history::{clock, counted};
-use partita_simulator::schedule::Fault;
-use partita_simulator::{Options, Overrides, Recorded, Report, Scenario, Violation, minimize};
+use partita_simulator::{
+    Absence, HostScenario, Options, Overrides, Recorded, Report, Scenario, Violation, minimize,
+};
 
 use super::Hosted;
 use super::seed::{Judged, Runner};
@@ -116,14 +117,23 @@ pub(super) fn shrink(trials: &Trials<'_>, scenario: &Scenario, explained: Option
         let Ok(small) = minimize(&scenario, RUNS_MAX, &run);
         small.map_or(scenario.clone(), |it| it.0)
     };
-    let mut all_return = scenario.clone();
-    all_return.host.iter_mut().for_each(|it| it.bare_majority = false);
     let fails = |it: &Scenario| run(it, it.overrides()).report.violation.is_some();
-    let small = smaller(if fails(&all_return) {
-        all_return
-    } else {
-        scenario.clone()
-    });
+    // A shrunk scenario may have no second leader, although the library does replace its leader.
+    let mut plain = scenario.clone();
+    plain.host.iter_mut().for_each(|it| it.has_failover = true);
+    let simpler: [fn(&mut HostScenario); 3] = [
+        |it| it.ends_calmly = false,
+        |it| it.absence = Absence::CutOff,
+        |it| it.bare_majority = false,
+    ];
+    for change in simpler {
+        let mut changed = plain.clone();
+        changed.host.iter_mut().for_each(change);
+        if changed != plain && fails(&changed) {
+            plain = changed;
+        }
+    }
+    let small = smaller(plain);
     let mut best = small.clone();
     for (name, _) in hosted.unusual(&small) {
         let mut usual = best.clone();
@@ -160,7 +170,7 @@ pub(crate) fn steps(scenario: &Scenario) -> Vec<String> {
     let healed_us = scenario.options.faulty_ms * 1_000;
     let faults = entries.into_iter().map(|it| {
         let at = clock(it.at_us * 1_000, 3);
-        let is_instant = matches!(it.fault, Fault::Transfer(_) | Fault::Snapshot(_));
+        let is_instant = it.fault.is_request();
         match it.for_us == 0 || is_instant {
             true => format!("{at}: {}", it.fault),
             false => format!(
@@ -180,9 +190,16 @@ pub(crate) fn steps(scenario: &Scenario) -> Vec<String> {
         counted(scenario.schedule.0.len() as u64, "fault"),
         requests.unwrap_or_default(),
         clock(healed_us * 1_000, 3),
-        match scenario.host.as_ref().is_some_and(|it| it.bare_majority) {
-            true => ", which begins with a bare majority if the members allow that",
-            false => "",
+        match scenario
+            .host
+            .as_ref()
+            .filter(|it| it.bare_majority)
+            .map(|it| it.absence)
+        {
+            Some(Absence::CutOff) => ", which begins with a bare majority if the members allow that",
+            Some(Absence::StuckDisk) => ", which begins with the stuck disks of a minority",
+            Some(Absence::Bridge) => ", which begins with a minority that reaches only one other node",
+            None => "",
         }
     );
     [start].into_iter().chain(faults).collect()

@@ -221,7 +221,10 @@ impl Hunt {
             verdict,
             reason,
             not_tested: totals.gaps(),
-            warning: totals.repeat_warning(),
+            warning: totals
+                .warnings()
+                .into_iter()
+                .reduce(|all, it| format!("{all}; {it}")),
             suppressions: totals.claims.clone(),
         });
         let corpus = &mut self.dir.corpus;

@@ -1,6 +1,8 @@
 //! A *host* holds the nodes of a cluster: their state, their messages and what their disks have. The simulator decides when anything
 //! happens to them.
 
+use std::fmt;
+
 use partita_protocols::{NodeId, WriteId};
 
 use super::Cluster;
@@ -71,6 +73,32 @@ pub(crate) trait Host: Sized {
     /// Gives a running node its last messages again.
     fn echo(_cluster: &mut Cluster<Self>, _id: NodeId) {}
 
+    /// Whether a node has begun to shut down, and has not ended yet.
+    fn is_stopping(_node: &Self::Node) -> bool {
+        false
+    }
+
+    /// Arms a failure point of a running node, or disarms it.
+    fn arm(_cluster: &mut Cluster<Self>, _id: NodeId, _point: &str, _is_armed: bool) {}
+
+    /// The failure points that are armed at a node.
+    fn armed(_node: &Self::Node) -> &[String] {
+        &[]
+    }
+
+    /// The key and the value of a recent append, which is about to come again.
+    fn append_to_repeat(_cluster: &mut Cluster<Self>) -> Option<String> {
+        None
+    }
+
+    /// Delivers the last message of each kind that was sent to each node before the present leader's time.
+    fn deliver_stale(_cluster: &mut Cluster<Self>) {}
+
+    /// The oldest request that a node's process has not answered.
+    fn unanswered(_node: &Self::Node) -> Option<Unanswered> {
+        None
+    }
+
     /// Gives a node that is down an empty disk.
     fn replace_disk(_node: &mut Self::Node) {}
 
@@ -82,6 +110,28 @@ pub(crate) trait Host: Sized {
     /// Carries out the commands that it has collected.
     fn flush(_cluster: &mut Cluster<Self>) -> Result<(), Violation> {
         Ok(())
+    }
+}
+
+/// The number by which a user's host knows a node.
+pub(crate) fn number(node: &NodeId) -> &str {
+    node.as_str().trim_start_matches('n')
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Unanswered {
+    pub(crate) command: &'static str,
+    pub(crate) since: Time,
+}
+
+impl fmt::Display for Unanswered {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "the `{}` that it got at {:.3} s",
+            self.command,
+            self.since as f64 / 1e6
+        )
     }
 }
 

@@ -12,7 +12,7 @@ use partita_protocols::{NodeId, Random, RequestId, Role};
 use rand::{RngExt, SeedableRng};
 
 use self::clock::Clock;
-pub(crate) use self::host::{Host, Members, Step, Unsynced};
+pub(crate) use self::host::{Host, Members, Step, Unanswered, Unsynced, number};
 use self::network::Network;
 pub(crate) use self::node::Node;
 use crate::baseline_conditions::Conditions;
@@ -56,6 +56,8 @@ pub(crate) struct Cluster<H: Host> {
     pub(crate) recorder: Recorder,
     /// How many messages were sent.
     pub(crate) messages: u64,
+    /// How many writes the nodes have begun.
+    pub(crate) writes: u64,
     /// The highest term that has had a leader, and that leader.
     pub(crate) last_leadership: u64,
     pub(crate) last_leader: Option<NodeId>,
@@ -108,6 +110,7 @@ impl<H: Host> Cluster<H> {
             fingerprint: Fingerprint::default(),
             recorder: Recorder::default(),
             messages: 0,
+            writes: 0,
             last_leadership: 0,
             last_leader: None,
             contenders: BTreeSet::new(),
@@ -275,6 +278,26 @@ impl<H: Host> Cluster<H> {
             node.has_slow_disk = slow;
             self.counts.slow_disks += u64::from(slow);
         }
+    }
+
+    /// Keeps a node's writes from ending, or lets them end.
+    pub(crate) fn set_stuck(&mut self, id: NodeId, is_stuck: bool) {
+        let Some(node) = self.nodes.get_mut(&id) else {
+            return;
+        };
+        let waiting = std::mem::replace(&mut node.stuck_syncs, is_stuck.then(Vec::new));
+        waiting
+            .into_iter()
+            .flatten()
+            .for_each(|event| self.events.at(0, id, event));
+    }
+
+    /// A node that has begun to shut down, and has not ended yet.
+    pub(crate) fn stopping(&self) -> Option<NodeId> {
+        self.nodes
+            .iter()
+            .find(|it| H::is_stopping(&it.1.hosted))
+            .map(|it| *it.0)
     }
 
     /// A node whose disk is corrupt, or was replaced and holds no durable vote yet.

@@ -20,6 +20,8 @@ pub(crate) struct Network {
     pub(crate) usual: Unreliability,
     /// Whether a storm loses, duplicates and delays many messages.
     pub(crate) stormy: bool,
+    /// The least probability that a message of a rare kind is slow.
+    pub(crate) slow_if_rare: f64,
     /// If links keep the order of their messages: when the last punctual one of each arrives.
     last_arrivals: BTreeMap<(NodeId, NodeId), Time>,
 }
@@ -45,12 +47,13 @@ impl Network {
             unreliability,
             usual: unreliability,
             stormy: false,
+            slow_if_rare: 0.0,
             last_arrivals: BTreeMap::new(),
         }
     }
 
     /// Whether a message arrives, and after what delays.
-    pub(crate) fn deliveries(&mut self, from: NodeId, to: NodeId, now: Time) -> Deliveries {
+    pub(crate) fn deliveries(&mut self, from: NodeId, to: NodeId, is_rare: bool, now: Time) -> Deliveries {
         let (loss, double, slow) = if self.stormy {
             (0.2, 0.1, 0.2)
         } else {
@@ -63,6 +66,11 @@ impl Network {
         if self.cut.has(from, to) || self.random.random_bool(loss) {
             return Deliveries::None;
         }
+        let slow = if is_rare {
+            self.slow_if_rare.max(slow)
+        } else {
+            slow
+        };
         let doubled = self.random.random_bool(double);
         let delay = self.delay((from, to), now, slow);
         if doubled {
@@ -88,7 +96,7 @@ impl Network {
 
     /// Restores all links, and ends what faults have done to single messages.
     pub(crate) fn heal(&mut self) {
-        self.stormy = false;
+        (self.stormy, self.slow_if_rare) = (false, 0.0);
         self.unreliability = Unreliability {
             loss: self.usual.calm_loss,
             ..self.usual

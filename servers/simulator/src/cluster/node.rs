@@ -23,6 +23,8 @@ pub(crate) struct Node<H: Host> {
     /// The fault that waits for its next sync.
     pub(crate) at_sync: Option<Unsynced>,
     pub(crate) has_slow_disk: bool,
+    /// While its disk is stuck: the syncs that would have ended.
+    pub(crate) stuck_syncs: Option<Vec<NodeEvent<H::Message, H::Event>>>,
     /// Whether a bit of its disk has rotted. It does not start then, because its promises are unknown.
     pub(crate) has_corrupt_disk: bool,
     /// Whether its disk was replaced, so that it has forgotten its promises.
@@ -44,6 +46,7 @@ impl<H: Host> Node<H> {
             has_shown_life: false,
             at_sync: None,
             has_slow_disk: false,
+            stuck_syncs: None,
             has_corrupt_disk: false,
             disk_replaced: false,
             vote_unsynced: false,

@@ -27,6 +27,10 @@ impl<H: Host> Cluster<H> {
             }
             return Ok(());
         }
+        if let (NodeEvent::Synced { .. }, Some(stuck)) = (&event, &mut node.stuck_syncs) {
+            stuck.push(event);
+            return Ok(());
+        }
         if let NodeEvent::Synced { incarnation, last } = event
             && incarnation == node.incarnation
         {
@@ -133,6 +137,7 @@ impl<H: Host> Cluster<H> {
         from: NodeId,
         to: NodeId,
         message: H::Message,
+        is_rare: bool,
         describe: impl FnOnce(&H::Message) -> String,
     ) {
         self.messages += 1;
@@ -153,7 +158,7 @@ impl<H: Host> Cluster<H> {
             };
             self.events.at(delay, to, event);
         };
-        match self.network.deliveries(from, to, self.now) {
+        match self.network.deliveries(from, to, is_rare, self.now) {
             Deliveries::None => self.lose(from, to, number),
             Deliveries::One(delay) => deliver(delay, message),
             Deliveries::Two(delay, again) => {
@@ -168,6 +173,7 @@ impl<H: Host> Cluster<H> {
         if let Some(random) = self.local_random(Purpose::Write, id, id) {
             self.disk_random = random;
         }
+        self.writes += 1;
         let is_steady = self.conditions.has_steady_disks;
         let (Some(node), random) = (self.nodes.get(&id), &mut self.disk_random) else {
             return;

@@ -103,7 +103,15 @@ impl<P: Protocol> Host for Cores<P> {
     fn allows(&self, fault: &Fault) -> bool {
         !matches!(
             fault,
-            Fault::Echo(_) | Fault::Stop(_) | Fault::AddLearner(_) | Fault::Demote(_)
+            Fault::Echo(_)
+                | Fault::Stop(_)
+                | Fault::AddLearner(_)
+                | Fault::Demote(_)
+                | Fault::ChangeMembers { .. }
+                | Fault::Action { .. }
+                | Fault::FailurePoint { .. }
+                | Fault::RepeatRequest(_)
+                | Fault::ReorderRare(_)
         )
     }
 
@@ -138,7 +146,7 @@ impl<P: Protocol> Host for Cores<P> {
                 Input::Read(vec![query])
             }
             Step::Request(Request::Administer { request, what }) => Input::Administer { request, what },
-            Step::Request(Request::MakeLearner { .. }) => return Ok(()),
+            Step::Request(Request::OfHost { .. }) => return Ok(()),
             Step::Own(Copied { index, state }) => Input::SnapshotTaken { index, state },
         };
         cluster.counts.steps += 1;
@@ -261,7 +269,7 @@ impl<P: Protocol> Cluster<Cores<P>> {
             }
             Effect::Send { to, message } => {
                 (self.recorder).note_kind(self.messages + 1, || P::kind_of_message(&message));
-                self.send(id, to, message, describe::<P>);
+                self.send(id, to, message, false, describe::<P>);
             }
             Effect::Apply {
                 command,

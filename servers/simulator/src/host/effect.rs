@@ -35,6 +35,8 @@ pub(super) enum Effect<'a> {
     Exit(NodeId),
     Log(NodeId, &'a str),
     Panic(NodeId),
+    /// The assertion with this name has failed.
+    Assertion(NodeId, &'a str),
     /// An event of the trace.
     Event,
     Done,
@@ -79,11 +81,6 @@ fn node(number: &str) -> Option<NodeId> {
     NodeId::new(NAMES.get(number.parse::<usize>().ok()?.checked_sub(1)?)?).ok()
 }
 
-/// The number by which a host knows a node.
-pub(super) fn number(node: &NodeId) -> &str {
-    node.as_str().trim_start_matches('n')
-}
-
 impl<'a> Effect<'a> {
     /// The error is the form that the line should have had.
     pub(super) fn parse(line: &'a str) -> Result<Effect<'a>, &'static str> {
@@ -97,6 +94,7 @@ impl<'a> Effect<'a> {
             "store" => "`store NODE ID`",
             "answer" => "`answer REQUEST ok|fail|info ...`",
             "status" => "`status NODE leader|candidate|follower TERM POSITION VOTERS LEARNERS`",
+            "assertion" => "`assertion NODE NAME`",
             "exit" | "log" | "panic" => "a node from 1 to 9 as its second word",
             _ => "an effect; print all else to the standard error",
         })
@@ -141,6 +139,7 @@ impl<'a> Effect<'a> {
             "exit" => Effect::Exit(words.node()?),
             "log" => Effect::Log(words.node()?, words.0),
             "panic" => Effect::Panic(words.node()?),
+            "assertion" => Effect::Assertion(words.node()?, Some(words.0).filter(|it| !it.is_empty())?),
             "done" => Effect::Done,
             _ => return None,
         })

@@ -5,8 +5,9 @@ use std::fmt::Write as _;
 
 use partita_protocols::NodeId;
 
-use super::effect::{Effect, number};
+use super::effect::Effect;
 use super::piped::Pipe;
+use crate::cluster::number;
 use crate::event_queue::TICK;
 
 const ELECTION_TICKS: u64 = 5;

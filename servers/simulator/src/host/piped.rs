@@ -3,27 +3,34 @@
 //! A round trip costs more than most steps. So commands are collected for up to a millisecond of simulated time, and ticks until the
 //! next. Their effects then come that much later, as those of a slower node would.
 
+mod effects;
+mod sent;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write as _;
 
 use partita_protocols::store::{self, Operation, Value};
-use partita_protocols::{Administration, Decode as _, NodeId, RequestId, Role, Status, WriteId};
+use partita_protocols::{Administration, Decode as _, NodeId, Proposal, Query, WriteId};
 use rand::RngExt;
 
-use super::effect::{Answer, Effect, number};
+use self::sent::Sent;
+use super::effect::Effect;
 use super::node_log::{NodeLog, Seen};
-use crate::cluster::{Cluster, Host, Members, Purpose, Step, Unsynced};
-use crate::event::{Event, NodeEvent, Outcome, Request};
+use crate::cluster::{Cluster, Host, Members, Purpose, Step, Unanswered, Unsynced, number};
+use crate::event::{Event, Request};
 use crate::event_queue::{MILLISECOND, TICK, Time};
 use crate::run_result::Violation;
 use crate::schedule::Fault;
-use crate::trace::{EventKind, shortened};
+use crate::trace::shortened;
 
 /// How long a node that has ended as designed stays down.
 const RESTART_DELAY: Time = 2 * TICK;
 
 /// How many messages come again in an echo: enough for several heartbeats.
 const ECHOED: usize = 40;
+
+/// An append that comes again is one of so many last ones.
+const REPEATABLE: usize = 4;
 
 /// The connection to a host.
 pub trait Pipe {
@@ -58,7 +65,27 @@ pub enum CallOutcome {
     Info(String),
 }
 
+/// An assertion that a host has reported as failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailedAssertion {
+    /// Its name.
+    pub name: String,
+    /// The node at which it first failed.
+    pub node: NodeId,
+    /// When, in simulated microseconds.
+    pub time_us: u64,
+}
+
+/// The faults that a host's definition adds.
+#[derive(Default)]
+pub(crate) struct Declared<'a> {
+    pub(crate) actions: &'a [String],
+    pub(crate) failure_points: &'a [String],
+    pub(crate) applies_once: bool,
+}
+
 pub(crate) struct Piped<'a> {
+    declared: Declared<'a>,
     pipe: &'a mut dyn Pipe,
     optional_commands: &'a [String],
     has_ticks: bool,
@@ -75,8 +102,14 @@ pub(crate) struct Piped<'a> {
     open: BTreeMap<u64, Option<usize>>,
     pub(crate) calls: Vec<Call>,
     pub(crate) node_log: NodeLog,
-    /// How many writes the nodes have begun.
-    pub(crate) writes: u64,
+    /// The positions of the calls that have come twice. No refusal shows that such a call has failed.
+    repeated: Vec<usize>,
+    sent: Sent,
+    /// The times of the last two batches, the earlier first.
+    flushed_at: [Time; 2],
+    /// The first node that has stopped cleanly without answering a request.
+    pub(crate) unanswered_at_stop: Option<Violation>,
+    pub(crate) failed_assertions: Vec<FailedAssertion>,
     pub(crate) trace: String,
     traced_at: Option<Time>,
     pub(crate) panicked: Option<NodeId>,
@@ -89,6 +122,10 @@ pub(crate) struct PipedNode {
     writes: BTreeMap<u64, bool>,
     /// The last messages that it has got.
     received: VecDeque<u64>,
+    /// By request.
+    unanswered: BTreeMap<u64, Unanswered>,
+    /// Its failure points that are armed.
+    armed: Vec<String>,
     /// Whether it was sent `stop`.
     is_stopping: bool,
     has_exited: bool,
@@ -118,7 +155,12 @@ impl<'a> Piped<'a> {
             open: BTreeMap::new(),
             calls: Vec::new(),
             node_log: NodeLog::default(),
-            writes: 0,
+            declared: Declared::default(),
+            repeated: Vec::new(),
+            sent: Sent::default(),
+            flushed_at: [0; 2],
+            unanswered_at_stop: None,
+            failed_assertions: Vec::new(),
             trace: String::new(),
             traced_at: None,
             panicked: None,
@@ -131,57 +173,60 @@ impl<'a> Piped<'a> {
         self.due = self.due.min((now + 1).next_multiple_of(MILLISECOND));
     }
 
-    fn request(&mut self, now: Time, id: NodeId, request: Request) {
-        let node = number(&id);
-        let (request, command) = match request {
-            Request::Apply(it) => (it.request.0, it.command),
-            Request::Read(it) => (it.request.0, it.command),
+    pub(crate) fn declaring(self, declared: Declared<'a>) -> Piped<'a> {
+        Piped { declared, ..self }
+    }
+
+    fn understands(&self, command: &str) -> bool {
+        self.optional_commands.iter().any(|it| it == command)
+    }
+
+    /// Sends a request, and returns its number and its command.
+    fn request(&mut self, now: Time, id: NodeId, request: Request) -> Option<(u64, &'static str)> {
+        let mut call = None;
+        let (request, command, arguments) = match request {
+            Request::Apply(Proposal { request, command }) | Request::Read(Query { request, command }) => {
+                let (command, arguments, key, value) =
+                    match store::Command::from_bytes(&command).ok()?.operation {
+                        Operation::Append {
+                            key,
+                            value: Value::Int(value),
+                        } => ("append", format!("{key} {value}"), key, Some(value)),
+                        Operation::Read { key } => ("read", key.clone(), key, None),
+                        _ => return None,
+                    };
+                call = Some(self.calls.len());
+                self.calls.push(Call {
+                    node: id,
+                    key,
+                    value,
+                    began_us: now,
+                    ended: None,
+                });
+                (request, command, arguments)
+            }
             Request::Administer { request, what } => {
-                let (name, other) = match &what {
+                let (command, other) = match &what {
                     Administration::AddMember(other) => ("voter", Some(other)),
                     Administration::RemoveMember(other) => ("remove", Some(other)),
                     Administration::Transfer { to } => ("transfer", to.as_ref()),
                     Administration::Snapshot => ("snapshot", None),
                 };
-                return self.administer(now, name, id, request, other);
+                (request, command, other.map_or("", number).to_owned())
             }
-            Request::MakeLearner {
+            Request::OfHost {
                 request,
-                node,
-                is_voter,
-            } => {
-                let name = if is_voter { "demote" } else { "learner" };
-                return self.administer(now, name, id, request, Some(&node));
-            }
+                command,
+                arguments,
+            } => (request, command, arguments),
         };
-        let (key, value) = match store::Command::from_bytes(&command).map(|it| it.operation) {
-            Ok(Operation::Append {
-                key,
-                value: Value::Int(value),
-            }) => {
-                self.command(now, format_args!("append {node} {request} {key} {value}"));
-                (key, Some(value))
-            }
-            Ok(Operation::Read { key }) => {
-                self.command(now, format_args!("read {node} {request} {key}"));
-                (key, None)
-            }
-            _ => return,
-        };
-        self.open.insert(request, Some(self.calls.len()));
-        self.calls.push(Call {
-            node: id,
-            key,
-            value,
-            began_us: now,
-            ended: None,
-        });
-    }
-
-    fn administer(&mut self, now: Time, name: &str, id: NodeId, request: RequestId, other: Option<&NodeId>) {
-        let other = other.map_or(String::new(), |it| format!(" {}", number(it)));
-        self.command(now, format_args!("{name} {} {}{other}", number(&id), request.0));
-        self.open.insert(request.0, None);
+        let space = if arguments.is_empty() { "" } else { " " };
+        self.command(
+            now,
+            format_args!("{command} {} {}{space}{arguments}", number(&id), request.0),
+        );
+        self.open.insert(request.0, call);
+        Some((request.0, command))
     }
 }
 
@@ -202,6 +247,12 @@ impl<'a> Host for Piped<'a> {
     fn allows(&self, fault: &Fault) -> bool {
         let command = match fault {
             Fault::Rot(_) | Fault::TornWrite(_) | Fault::Transfer(None) => return false,
+            Fault::Action { name, .. } => return self.declared.actions.contains(name),
+            Fault::FailurePoint { name, .. } => return self.declared.failure_points.contains(name),
+            Fault::RepeatRequest(_) => return self.declared.applies_once,
+            Fault::ChangeMembers { .. } => {
+                return self.understands("change") && fault.parts().iter().all(|it| self.allows(it));
+            }
             Fault::Pause(_) | Fault::Clock { .. } | Fault::ClockJump { .. } => Some("tick"),
             Fault::AddMember(_) => Some("voter"),
             Fault::AddLearner(_) => Some("learner"),
@@ -209,7 +260,7 @@ impl<'a> Host for Piped<'a> {
             Fault::Demote(_) | Fault::Transfer(_) | Fault::Snapshot(_) | Fault::Stop(_) => Some(fault.name()),
             _ => None,
         };
-        command.is_none_or(|command| self.optional_commands.iter().any(|it| it == command))
+        command.is_none_or(|command| self.understands(command))
     }
 
     fn start(cluster: &mut Cluster<Self>, id: NodeId) -> Result<(), Violation> {
@@ -236,8 +287,27 @@ impl<'a> Host for Piped<'a> {
                 }
                 host.command(now, format_args!("stored {write}"));
             }
-            Step::Request(request) => host.request(now, id, request),
+            Step::Request(request) => {
+                let node = cluster.nodes.get_mut(&id).filter(|it| !it.hosted.has_exited);
+                if let Some(((request, command), node)) = host.request(now, id, request).zip(node) {
+                    node.hosted
+                        .unanswered
+                        .insert(request, Unanswered { command, since: now });
+                }
+            }
             Step::Own(Exited) => {
+                let stopped = cluster.nodes.get(&id).filter(|it| it.hosted.is_stopping);
+                if let Some(request) = stopped.and_then(|it| Self::unanswered(&it.hosted)) {
+                    let what = format!(
+                        "{id} stopped cleanly at {:.3} s, and never answered {request}",
+                        now as f64 / 1e6
+                    );
+                    (host.unanswered_at_stop).get_or_insert(Violation::new(
+                        Violation::CALLS_RETURN_AT_STOP,
+                        Some(id),
+                        what,
+                    ));
+                }
                 cluster.end(id, cluster.at_exit);
                 cluster.events.after(RESTART_DELAY, Event::Restart(id));
             }
@@ -256,7 +326,9 @@ impl<'a> Host for Piped<'a> {
     fn crash(cluster: &mut Cluster<Self>, id: NodeId, unsynced: Unsynced) -> usize {
         // Only then are all of its writes known.
         cluster.host.failure = Self::flush(cluster).err();
-        if unsynced == Unsynced::Kept {
+        // Such a host keeps the pending writes in its page cache, from which a later power cut may take them.
+        let has_cache = unsynced == Unsynced::Kept && cluster.host.understands("kill");
+        if unsynced == Unsynced::Kept && !has_cache {
             cluster.finish_writes(id);
         }
         let random = cluster.local_random(Purpose::Crash, id, id);
@@ -265,15 +337,17 @@ impl<'a> Host for Piped<'a> {
         };
         let writes = std::mem::take(&mut node.hosted).writes;
         cluster.host.node_log.end(cluster.now, id);
-        let kept = (writes.iter()).filter(|it| *it.1 || unsynced == Unsynced::Kept || random.random());
+        let kept = (writes.iter())
+            .filter(|it| *it.1 || !has_cache && (unsynced == Unsynced::Kept || random.random()));
+        let command = if has_cache { "kill" } else { "crash" };
         let kept = Vec::from_iter(kept.map(|it| format!(" {}", it.0)));
         (cluster.host).command(
             cluster.now,
-            format_args!("crash {}{}", number(&id), kept.concat()),
+            format_args!("{command} {}{}", number(&id), kept.concat()),
         );
         // In a later batch, its timers would fire before the command.
         cluster.host.failure = Self::flush(cluster).err();
-        writes.len() - kept.len()
+        if has_cache { 0 } else { writes.len() - kept.len() }
     }
 
     fn stop(cluster: &mut Cluster<Self>, id: NodeId) {
@@ -289,6 +363,54 @@ impl<'a> Host for Piped<'a> {
         }
     }
 
+    fn is_stopping(node: &PipedNode) -> bool {
+        node.is_stopping && !node.has_exited
+    }
+
+    fn arm(cluster: &mut Cluster<Self>, id: NodeId, point: &str, is_armed: bool) {
+        let armed = cluster.nodes.get_mut(&id).map(|it| &mut it.hosted.armed);
+        if let Some(armed) = armed.filter(|all| all.iter().any(|it| it == point) != is_armed) {
+            armed.retain(|it| it != point);
+            armed.extend(is_armed.then(|| point.to_owned()));
+            let command = if is_armed { "arm" } else { "disarm" };
+            (cluster.host).command(cluster.now, format_args!("{command} {} {point}", number(&id)));
+        }
+    }
+
+    fn armed(node: &PipedNode) -> &[String] {
+        &node.armed
+    }
+
+    fn append_to_repeat(cluster: &mut Cluster<Self>) -> Option<String> {
+        let host = &mut cluster.host;
+        let appends = (0..host.calls.len())
+            .rev()
+            .filter(|&it| host.calls[it].value.is_some());
+        let at = appends
+            .take(1 + (cluster.now / MILLISECOND) as usize % REPEATABLE)
+            .last()?;
+        host.repeated.push(at);
+        let call = &mut host.calls[at];
+        if let Some((_, outcome)) = &mut call.ended
+            && let CallOutcome::Fail(why) = outcome
+        {
+            *outcome = CallOutcome::Info(std::mem::take(why));
+        }
+        Some(format!("{} {}", call.key, call.value?))
+    }
+
+    fn deliver_stale(cluster: &mut Cluster<Self>) {
+        for (to, message) in cluster.host.sent.stale() {
+            if cluster.nodes.get(&to).is_some_and(|it| it.runs()) {
+                (cluster.host).command(cluster.now, format_args!("deliver {message}"));
+            }
+        }
+    }
+
+    fn unanswered(node: &PipedNode) -> Option<Unanswered> {
+        node.unanswered.values().next().copied()
+    }
+
     fn due(&self) -> Option<Time> {
         Some(self.due)
     }
@@ -299,6 +421,7 @@ impl<'a> Host for Piped<'a> {
             return Err(failure);
         }
         host.batch.clear();
+        host.flushed_at = [host.flushed_at[1], now];
         let begin = std::mem::take(&mut host.begin);
         let _ = write!(host.batch, "{begin}time {now}\n{}flush\n", host.commands);
         host.commands.clear();
@@ -357,145 +480,5 @@ impl Cluster<Piped<'_>> {
             self.host.command(self.now, format_args!("stored {write}"));
         }
         self.host.failure = Piped::flush(self).err();
-    }
-
-    fn change(&mut self, id: NodeId, change: impl FnOnce(&mut PipedNode)) {
-        if let Some(node) = self.nodes.get_mut(&id) {
-            change(&mut node.hosted);
-        }
-    }
-
-    /// Carries out an effect. Returns its node if that has sent or written. The error is what the line should have been.
-    fn apply(&mut self, effect: Effect<'_>, line: &str) -> Result<Option<NodeId>, &'static str> {
-        if let Effect::Send { from: node, .. }
-        | Effect::Store { node, .. }
-        | Effect::Status { node, .. }
-        | Effect::Exit(node) = effect
-            && !self.nodes.get(&node).is_some_and(|it| it.is_up)
-        {
-            return Err("no effect of a node that is down");
-        }
-        match effect {
-            Effect::Send { from, to, id, text } => {
-                self.change(from, |it| it.has_spoken = true);
-                self.moments.see_message(from, to, self.now);
-                self.send(from, to, id, |_| shortened(text.to_owned()));
-                return Ok(Some(from));
-            }
-            Effect::Store { node, id } => {
-                let writes = self.nodes.get_mut(&node).map(|it| &mut it.hosted.writes);
-                if writes.and_then(|it| it.insert(id, false)).is_some() {
-                    return Err("a new ID for each write");
-                }
-                self.change(node, |it| it.has_spoken = false);
-                self.host.writes += 1;
-                self.store(node, WriteId(id), None);
-                return Ok(Some(node));
-            }
-            Effect::Answer { request, answer } => self.answer(request, answer)?,
-            Effect::Status {
-                node,
-                role,
-                term,
-                position,
-                members,
-            } => {
-                let status = Status {
-                    role,
-                    term,
-                    leader: None,
-                    commit: position,
-                    applied: position,
-                    last_index: position,
-                    snapshot_index: 0,
-                };
-                self.take_status(node, status, members);
-            }
-            Effect::Exit(node) => {
-                // Libraries also end a leader that has lost its vote, and a newcomer that reads members without itself.
-                if !self.nodes[&node].hosted.is_stopping && !self.changed_members.contains(&node) {
-                    self.host.node_log.note(self.now, node, Seen::Exit);
-                }
-                self.change(node, |it| it.has_exited = true);
-                let (incarnation, event) = (self.nodes[&node].incarnation, Exited);
-                self.events.at(0, node, NodeEvent::Own { incarnation, event });
-            }
-            Effect::Log(node, text) => {
-                let text = || EventKind::Logged { text: text.into() };
-                self.recorder.note(self.now, Some(node), text);
-            }
-            Effect::Panic(node) => self.host.panicked = Some(node),
-            Effect::Event => {
-                let host = &mut self.host;
-                if host.traced_at.replace(self.now) != Some(self.now) {
-                    // A step comes before the answers of its batch, which it may have caused.
-                    let time_ns = (self.now * 1_000).saturating_sub(1);
-                    let _ = writeln!(host.trace, r#"{{"e":"clock","time":{time_ns}}}"#);
-                }
-                host.trace.extend([line, "\n"]);
-            }
-            Effect::Done => {}
-        }
-        Ok(None)
-    }
-
-    fn take_status(&mut self, id: NodeId, status: Status, members: Members) {
-        let Some(node) = self.nodes.get_mut(&id) else {
-            return;
-        };
-        // A node that catches up passes through the members of the past.
-        if status.role == Role::Leader && !members.voters.is_empty() {
-            (self.host.node_log.voters.entry(members.voters.len())).or_insert(self.now);
-        }
-        let earlier = std::mem::replace(&mut node.hosted.members, members);
-        let is_reconfigured = !earlier.voters.is_empty() && earlier != node.hosted.members;
-        let before = node.status;
-        node.has_shown_life = true;
-        self.contenders
-            .extend((status.role != Role::Follower).then_some(id));
-        self.host.node_log.see(self.now, id, status);
-        self.moments.see_status(id, before, status, is_reconfigured);
-        self.observe(id, status);
-        if before.is_none_or(|it| it.applied != status.applied) {
-            let index = status.applied;
-            self.recorder
-                .note(self.now, Some(id), || EventKind::Applied { index });
-        }
-    }
-
-    fn answer(&mut self, request: u64, answer: Answer<'_>) -> Result<(), &'static str> {
-        let open = self.host.open.remove(&request);
-        let Some(call) = open.ok_or("at most one answer to each request")? else {
-            let outcome = match answer {
-                Answer::Ok(_) => Outcome::Done,
-                Answer::Fail(_) => Outcome::Rejected,
-                Answer::Info(_) => Outcome::Unknown,
-            };
-            self.outcomes.push((RequestId(request), outcome));
-            return Ok(());
-        };
-        self.change(self.host.calls[call].node, |it| it.has_spoken = true);
-        let call = &mut self.host.calls[call];
-        let (ended, outcome) = match answer {
-            Answer::Ok(result) => {
-                let is_healed = self.healed_at.is_some_and(|it| it <= call.began_us);
-                let is_calm = u64::from(is_healed && !self.away.contains(&call.node));
-                let list = if call.value.is_some() {
-                    self.counts.calm_writes += is_calm;
-                    self.moments.see_success(call.node);
-                    Vec::new()
-                } else {
-                    self.counts.calm_reads += is_calm;
-                    self.read_at = self.read_at.max(call.began_us);
-                    serde_json::from_str(result).map_err(|_| "the list of a read, such as [1,2] or []")?
-                };
-                (CallOutcome::Ok(list), Outcome::Answer(store::Answer::Done))
-            }
-            Answer::Fail(why) => (CallOutcome::Fail(why.into()), Outcome::Refused(None)),
-            Answer::Info(why) => (CallOutcome::Info(why.into()), Outcome::Unknown),
-        };
-        call.ended = Some((self.now, ended));
-        self.outcomes.push((RequestId(request), outcome));
-        Ok(())
     }
 }

@@ -11,6 +11,7 @@ use rand::RngExt;
 use rand::seq::IndexedRandom;
 
 use super::membership::{self, Timing};
+use super::optional::OptionalFault;
 use super::{ClusterView, held, speed_percent, split};
 use crate::event_queue::{MILLISECOND, Time};
 use crate::schedule::{Entry, Fault};
@@ -64,6 +65,8 @@ enum Kind {
     VainTransfer,
     /// The leader is cut off, and later gets its last messages again.
     EchoingLeader,
+    /// One that only some hosts have, by its position among the run's.
+    Optional(usize),
 }
 
 /// The kinds and their weights. Each run leaves out about a tenth of them.
@@ -130,6 +133,8 @@ const BESIDE_TACTIC: [(Kind, usize); 4] = [
     (Kind::Roles, 1),
     (Kind::SlowDisk, 1),
 ];
+/// The weight of each optional fault that a run has kept.
+const OPTIONAL_WEIGHT: usize = 3;
 /// In place of [`STEPS`]: a host takes more steps for the same progress.
 const HOST_STEPS: [u32; 4] = [30, 60, 120, 240];
 
@@ -146,6 +151,7 @@ const MOMENT: Time = 10 * MILLISECOND;
 pub(crate) struct GuidedFaults {
     random: Random,
     kinds: Vec<Kind>,
+    optional: Vec<OptionalFault>,
     steps: u32,
     election: Time,
     clock_drift_percent: u32,
@@ -172,9 +178,18 @@ impl GuidedFaults {
         GuidedFaults::of(kinds, steps, random, election, drift_percent)
     }
 
+    /// Also draws about half of these faults. `random` chooses them, so that a host without any keeps its seeds.
+    pub(crate) fn with_optional(mut self, mut optional: Vec<OptionalFault>, mut random: Random) -> Self {
+        optional.retain(|_| random.random());
+        let kinds = (0..optional.len()).flat_map(|it| [Kind::Optional(it); OPTIONAL_WEIGHT]);
+        self.kinds.extend(kinds);
+        GuidedFaults { optional, ..self }
+    }
+
     fn of(kinds: Vec<Kind>, steps: u32, random: Random, election: Time, clock_drift_percent: u32) -> Self {
         GuidedFaults {
             kinds,
+            optional: Vec::new(),
             steps,
             random,
             election,
@@ -226,6 +241,11 @@ impl GuidedFaults {
         let milliseconds = |time: Time| (time / MILLISECOND).cast_signed();
         // Long enough for the others to elect a leader, and to write.
         let deposed = long + 2 * election;
+        let timing = Timing {
+            apart: election,
+            cut_within: MOMENT * 3 / 2,
+            cut_for: lasting,
+        };
         let (fault, for_us) = match kind {
             Kind::Restart => (Fault::Crash(vec![node]), short),
             Kind::RestartMajority => {
@@ -272,17 +292,9 @@ impl GuidedFaults {
                 let by_ms = milliseconds(long) * if random.random_bool(0.7) { 1 } else { -1 };
                 (Fault::ClockJump { node, by_ms }, 0)
             }
-            Kind::Members | Kind::Roles => {
-                let timing = Timing {
-                    apart: election,
-                    cut_within: MOMENT * 3 / 2,
-                    cut_for: lasting,
-                };
-                return match kind {
-                    Kind::Roles => membership::change_roles(random, view, timing),
-                    _ => membership::change(random, view, timing),
-                };
-            }
+            Kind::Members => return membership::change(random, view, timing),
+            Kind::Roles => return membership::change_roles(random, view, timing),
+            Kind::Optional(at) => return self.optional[at].draw(random, view, &nodes, timing),
             Kind::Transfer => (Fault::Transfer(view.members.choose(random).copied()), 0),
             Kind::Snapshot => (Fault::Snapshot(node), 0),
             Kind::CrashInWrite if random.random_bool(0.7) => (Fault::CrashAtSync(node), MOMENT + short),

@@ -100,6 +100,35 @@ pub(crate) fn change_roles(random: &mut Random, view: &ClusterView, timing: Timi
     entries
 }
 
+/// Draws one change of two or three members of a user's host. It keeps a voter.
+pub(crate) fn change_several(random: &mut Random, view: &ClusterView, timing: Timing) -> Vec<Entry> {
+    let newcomers = [&view.learners[..], &view.candidates].concat();
+    let room = (VOTERS_MAX + 1).saturating_sub(view.members.len());
+    let added = random.random_range(0..=newcomers.len().min(room).min(2));
+    let leaving = random.random_range(2usize.saturating_sub(added)..=3 - added);
+    let leaving = leaving.min((view.members.len() + added).saturating_sub(1));
+    let mut nodes = Vec::from_iter(newcomers.sample(random, added).copied());
+    nodes.extend(view.members.sample(random, leaving));
+    if nodes.len() < 2 {
+        return Vec::new();
+    }
+    let mut voters = [&view.members[..], &nodes[..added]].concat();
+    voters.retain(|it| !nodes[added..].contains(it));
+    let change = Entry {
+        at_us: view.now + 1,
+        fault: Fault::ChangeMembers {
+            nodes,
+            added,
+            demotes: random.random(),
+        },
+        for_us: 0,
+    };
+    [change]
+        .into_iter()
+        .chain(cut_leader(random, view, &voters, timing))
+        .collect()
+}
+
 /// In half of the cases, a cut of the leader: with a few others, or with a majority of the `members` after a change.
 fn cut_leader(random: &mut Random, view: &ClusterView, members: &[NodeId], timing: Timing) -> Option<Entry> {
     let leader = view.leader.filter(|_| random.random_bool(0.5))?;

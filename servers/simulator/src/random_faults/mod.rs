@@ -4,6 +4,7 @@
 mod guided;
 mod membership;
 mod moments;
+mod optional;
 mod random_times;
 mod tactic;
 
@@ -13,6 +14,7 @@ use rand::{RngExt, SeedableRng};
 
 pub(crate) use self::guided::GuidedFaults;
 pub(crate) use self::moments::Moments;
+pub(crate) use self::optional::OptionalFault;
 pub(crate) use self::random_times::TimedFaults;
 pub(crate) use self::tactic::TacticFaults;
 use crate::event_queue::Time;
@@ -63,6 +65,15 @@ pub(crate) fn unreliable_network(random: &mut Random, faulty: Time) -> Vec<Entry
         })
     };
     faults.into_iter().filter_map(entry).collect()
+}
+
+/// In a quarter of the runs, messages of rare kinds often come late. Few of them ever would by the other faults.
+pub(crate) fn late_rare_messages(mut random: Random, faulty: Time) -> Vec<Entry> {
+    Vec::from_iter(random.random_bool(0.25).then_some(Entry {
+        at_us: 0,
+        fault: Fault::ReorderRare(30),
+        for_us: faulty,
+    }))
 }
 
 /// Draws a clock's speed, in percent of the correct one. No two draws differ by more than `drift_percent`.

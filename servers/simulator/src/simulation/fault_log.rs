@@ -152,7 +152,12 @@ impl Open {
             | Fault::Loss(_)
             | Fault::Duplicate(_)
             | Fault::Reorder(_)
+            | Fault::ReorderRare(_)
             | Fault::Rest => timetable.is_unfinished(self.number),
+            Fault::FailurePoint { ref name, node } => {
+                (cluster.nodes.get(&node)).is_some_and(|it| H::armed(&it.hosted).contains(name))
+            }
+            Fault::StuckDisk(_) => self.any_node(cluster, |node| node.stuck_syncs.is_some()),
             Fault::Storm => cluster.network.stormy,
             Fault::Pause(_) => self.any_node(cluster, |node| node.backlog.is_some()),
             Fault::Clock { .. } => self.any_node(cluster, |node| node.clock.is_skewed),
@@ -164,6 +169,9 @@ impl Open {
             | Fault::Echo(_)
             | Fault::AddLearner(_)
             | Fault::Demote(_)
+            | Fault::ChangeMembers { .. }
+            | Fault::Action { .. }
+            | Fault::RepeatRequest(_)
             | Fault::Transfer(_)
             | Fault::Snapshot(_) => false,
         }

@@ -3,7 +3,7 @@
 use partita_protocols::{Administration, NodeId};
 
 use super::Simulation;
-use crate::cluster::{Host, Unsynced};
+use crate::cluster::{Host, Unsynced, number};
 use crate::run_result::Violation;
 use crate::schedule::{Edge, Fault};
 use crate::trace::EventKind;
@@ -58,6 +58,7 @@ impl<H: Host> Simulation<H> {
             Fault::TornWrite(_) => Unsynced::Torn,
             _ => Unsynced::MayBeLost,
         };
+        let runs = (fault.nodes().iter()).all(|id| self.cluster.nodes.get(id).is_some_and(|it| it.runs()));
         Ok(match fault {
             _ if !self.cluster.host.allows(&fault) => Some("these nodes can't take it"),
             _ if self.promises.rule_out(&fault, &self.cluster) => Some("the definition rules it out"),
@@ -91,16 +92,39 @@ impl<H: Host> Simulation<H> {
                 self.cluster.network.unreliability.slow = share(percent);
                 None
             }
+            Fault::ReorderRare(percent) => {
+                self.cluster.network.slow_if_rare = share(percent);
+                None
+            }
             Fault::Rest => {
                 self.rests += 1;
                 None
             }
+            Fault::Echo(_) | Fault::Action { .. } | Fault::FailurePoint { .. } | Fault::RepeatRequest(_)
+                if !runs =>
+            {
+                Some("it is down or paused")
+            }
             Fault::Echo(node) => {
-                let runs = self.cluster.nodes.get(&node).is_some_and(|it| it.runs());
-                if runs {
-                    H::echo(&mut self.cluster, node);
-                }
-                unless(runs, Some("it is down or paused"))
+                H::echo(&mut self.cluster, node);
+                None
+            }
+            Fault::Action { name, node, other } => {
+                self.ask_host(node, "act", format!("{name} {}", number(&other)));
+                None
+            }
+            Fault::FailurePoint { name, node } => {
+                H::arm(&mut self.cluster, node, &name, true);
+                None
+            }
+            Fault::RepeatRequest(node) => {
+                let append = H::append_to_repeat(&mut self.cluster);
+                let repeated = append.map(|it| self.ask_host(node, "append", it));
+                unless(repeated.is_some(), Some("there was no append yet"))
+            }
+            Fault::StuckDisk(nodes) => {
+                nodes.into_iter().for_each(|it| self.cluster.set_stuck(it, true));
+                None
             }
             Fault::Stop(node) => unless(self.cluster.stop(node), Some("it is down or paused")),
             Fault::Storm => {
@@ -121,15 +145,24 @@ impl<H: Host> Simulation<H> {
             Fault::AddMember(node) | Fault::AddLearner(node) if self.operator.may_remove(&[node]) => {
                 Some("its removal was asked for, and a removed node never comes back")
             }
+            Fault::ChangeMembers { ref nodes, added, .. }
+                if self.operator.may_remove(&nodes[..added.min(nodes.len())]) =>
+            {
+                Some("the removal of a new member was asked for, and a removed node never comes back")
+            }
+            Fault::ChangeMembers { ref nodes, added, .. } => {
+                nodes.iter().take(added).try_for_each(|&it| self.join(it))?;
+                self.change_members(&fault)
+            }
             Fault::AddMember(node) => {
                 self.join(node)?;
                 self.ask_leader(Administration::AddMember(node))
             }
             Fault::AddLearner(node) => {
                 self.join(node)?;
-                self.make_learner(node, false)
+                self.change_members(&fault)
             }
-            Fault::Demote(node) => self.make_learner(node, true),
+            Fault::Demote(_) => self.change_members(&fault),
             Fault::RemoveMember(node) if self.cluster.rotten().is_none_or(|rotten| rotten == node) => {
                 self.ask_leader(Administration::RemoveMember(node))
             }
@@ -173,6 +206,9 @@ impl<H: Host> Simulation<H> {
             Fault::Loss(_) => self.cluster.network.unreliability.loss = usual.loss,
             Fault::Duplicate(_) => self.cluster.network.unreliability.double = usual.double,
             Fault::Reorder(_) => self.cluster.network.unreliability.slow = usual.slow,
+            Fault::ReorderRare(_) => self.cluster.network.slow_if_rare = 0.0,
+            Fault::FailurePoint { name, node } => H::arm(&mut self.cluster, node, &name, false),
+            Fault::StuckDisk(nodes) => nodes.into_iter().for_each(|it| self.cluster.set_stuck(it, false)),
             Fault::Rest => self.rests -= 1,
             Fault::Stop(node) => self.cluster.restart(node)?,
             Fault::Storm => self.cluster.network.stormy = false,
@@ -185,6 +221,9 @@ impl<H: Host> Simulation<H> {
             | Fault::Echo(_)
             | Fault::AddLearner(_)
             | Fault::Demote(_)
+            | Fault::ChangeMembers { .. }
+            | Fault::Action { .. }
+            | Fault::RepeatRequest(_)
             | Fault::Transfer(_)
             | Fault::Snapshot(_) => {}
         }
@@ -244,11 +283,15 @@ impl<H: Host> Simulation<H> {
         self.cluster.resume_clocks();
         for node in self.cluster.names() {
             self.cluster.at_sync(node, None);
+            for point in H::armed(&self.cluster.nodes[&node].hosted).to_vec() {
+                H::arm(&mut self.cluster, node, &point, false);
+            }
             if away.contains(&node) {
                 continue;
             }
             self.cluster.resume(node);
             self.cluster.set_slow(node, false);
+            self.cluster.set_stuck(node, false);
             // The skew of a built-in protocol's clock is within what its leases allow, and stays.
             if self.recovery.is_some() {
                 self.cluster.set_clock(node, None);

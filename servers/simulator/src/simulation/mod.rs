@@ -1,6 +1,7 @@
 //! The simulation loop, which connects the cluster, the clients, the operator and the faults.
 
 mod bare_majority;
+mod calm;
 mod clients;
 mod fault_log;
 mod inject;
@@ -13,10 +14,11 @@ mod request_delivery;
 
 use partita_protocols::NodeId;
 
+use self::calm::Calm;
 use self::clients::Clients;
 use self::fault_log::FaultLog;
 pub use self::fault_log::{FaultRecord, Phase};
-pub use self::of_host::{HostRun, HostSettings, simulate_host};
+pub use self::of_host::{HostPromises, HostRun, HostSettings, simulate_host};
 pub(crate) use self::of_protocol::simulate_with_faults;
 pub use self::of_protocol::{simulate, simulate_with};
 use self::operator::Operator;
@@ -108,6 +110,8 @@ struct Simulation<H: Host> {
     rests: u32,
     /// What a user's host must achieve after the faults. It takes the place of the check of progress.
     recovery: Option<Recovery>,
+    /// What it has promised beyond that.
+    calm: Calm,
     /// The sender of each request, by its number minus one.
     requesters: Vec<Requester>,
     seed: u64,
@@ -162,6 +166,7 @@ impl<H: Host> Simulation<H> {
             clocks_may_jump: true,
             rests: 0,
             recovery: None,
+            calm: Calm::default(),
             requesters: Vec::new(),
             seed,
             turns: Vec::new(),
@@ -253,10 +258,10 @@ impl<H: Host> Simulation<H> {
                     .map(|it| it.advance(&self.cluster))
                     .transpose()?
                 {
-                    Some(Next::End) => return Ok(()),
+                    Some(Next::End) if self.has_kept_calm()? => return Ok(()),
                     Some(Next::HealAll) => self.heal(&[])?,
                     Some(Next::AppendAt(leader)) => self.append_alone(leader),
-                    Some(Next::GoOn) | None => {}
+                    Some(Next::End | Next::GoOn) | None => {}
                 }
             } else if let Some(due) = fault {
                 self.advance_to(due);

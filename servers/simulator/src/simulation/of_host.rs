@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use partita_protocols::NodeId;
 use rand::RngExt;
 
+use super::calm::Calm;
 use super::fault_log::FaultLog;
 use super::promises::Promises;
 use super::recovery::Recovery;
@@ -13,11 +14,13 @@ use crate::baseline_conditions::{Conditions, Stress};
 use crate::cluster::Unsynced;
 use crate::event_queue::MILLISECOND;
 use crate::host::node_log::NodeEntry;
-use crate::host::piped::{Call, Pipe, Piped};
+use crate::host::piped::{Call, Declared, FailedAssertion, Pipe, Piped};
 use crate::host_scenario::HostScenario;
 use crate::load::{Load, UniqueAppends};
 use crate::options::Options;
-use crate::random_faults::{GuidedFaults, TacticFaults, stream, unreliable_network};
+use crate::random_faults::{
+    GuidedFaults, OptionalFault, TacticFaults, late_rare_messages, stream, unreliable_network,
+};
 use crate::schedule::Fault;
 
 /// The share of runs whose faults follow a tactic. In the others, any fault may follow any step.
@@ -30,6 +33,12 @@ const WITH_POWER_CUTS: f64 = 0.8;
 pub struct HostSettings<'a> {
     /// The optional commands that the host understands.
     pub commands: &'a [String],
+    /// The names of its own actions.
+    pub actions: &'a [String],
+    /// The names of its failure points.
+    pub failure_points: &'a [String],
+    /// What its definition promises beyond the usual.
+    pub promises: HostPromises,
     /// The variables, and the rules of the run.
     pub scenario: &'a HostScenario,
     /// The faults that the nodes need not survive, as in a definition.
@@ -40,6 +49,44 @@ pub struct HostSettings<'a> {
     pub max_outage_ms: Option<u64>,
     /// How long each step of the recovery may take, in simulated milliseconds.
     pub recovery_limit_ms: u64,
+}
+
+/// What only some libraries promise.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct HostPromises {
+    /// See [`Violation::CALLS_RETURN`](crate::Violation::CALLS_RETURN).
+    pub calls_return: bool,
+    /// See [`Violation::CALLS_RETURN_AT_STOP`](crate::Violation::CALLS_RETURN_AT_STOP).
+    pub calls_return_at_stop: bool,
+    /// See [`Violation::CALM_LEADER`](crate::Violation::CALM_LEADER).
+    pub calm_leader: bool,
+    /// See [`Violation::HANDOVER`](crate::Violation::HANDOVER).
+    pub handover: bool,
+    /// An append that comes twice is applied once.
+    pub applies_once: bool,
+}
+
+impl HostSettings<'_> {
+    fn optional_faults(&self) -> Vec<OptionalFault> {
+        let has = |command| self.commands.iter().any(|it| it == command);
+        let built_in = [
+            has("change").then_some(OptionalFault::ChangeMembers),
+            has("kill").then_some(OptionalFault::KillAndPowerCut),
+            self.promises.applies_once.then_some(OptionalFault::RepeatRequest),
+        ];
+        let actions = self.actions.iter().cloned().map(OptionalFault::Action);
+        let points = self
+            .failure_points
+            .iter()
+            .cloned()
+            .map(OptionalFault::FailurePoint);
+        built_in
+            .into_iter()
+            .flatten()
+            .chain(actions)
+            .chain(points)
+            .collect()
+    }
 }
 
 /// What a run of a host has recorded.
@@ -57,6 +104,12 @@ pub struct HostRun {
     pub voters: BTreeMap<usize, u64>,
     /// How many writes the nodes have begun.
     pub writes: u64,
+    /// How many they have begun in half an election timeout in which all had caught up, and no request came.
+    pub writes_at_rest: u64,
+    /// The first failure of each assertion.
+    pub failed_assertions: Vec<FailedAssertion>,
+    /// The promises about a calm cluster that it has tested, by the names of their violations.
+    pub tested_promises: Vec<&'static str>,
     /// The bare majority with which the recovery has begun; empty if it had none.
     pub majority: Vec<NodeId>,
     /// When the other nodes returned, in simulated microseconds.
@@ -95,7 +148,11 @@ pub fn simulate_host(
         "logs": overrides.traced,
         "variables": scenario.variables,
     });
-    let host = Piped::new(pipe, settings.commands, &begin);
+    let host = Piped::new(pipe, settings.commands, &begin).declaring(Declared {
+        actions: settings.actions,
+        failure_points: settings.failure_points,
+        applies_once: settings.promises.applies_once,
+    });
     let draws_faults = overrides.schedule.is_none();
     let overrides = Overrides {
         independent_turns: true,
@@ -109,11 +166,22 @@ pub fn simulate_host(
     let (limit, max_outage) = (settings.recovery_limit_ms, settings.max_outage_ms);
     simulation.recovery = Some(Recovery::new(
         limit * MILLISECOND,
-        scenario.bare_majority,
+        scenario.clone(),
         max_outage.map(|it| it * MILLISECOND),
     ));
     let promises = Promises::new(settings.without_faults, settings.least_voters);
-    simulation.cluster.may_kill = scenario.first_rules || !promises.always_rule_out(&Fault::Kill(Vec::new()));
+    let may_kill = !scenario.waits_for_stops && !promises.always_rule_out(&Fault::Kill(Vec::new()));
+    simulation.cluster.may_kill = scenario.first_rules || may_kill;
+    let may_be_stale = [Fault::Reorder(0), Fault::Duplicate(0)]
+        .iter()
+        .all(|it| !promises.always_rule_out(it));
+    simulation.calm = Calm::new(
+        settings.promises,
+        scenario.ends_calmly,
+        may_be_stale,
+        limit * MILLISECOND,
+        election,
+    );
     simulation.cuts_power =
         stream(seed, 12).random_bool(WITH_POWER_CUTS) && !promises.always_rule_out(&Fault::Crash(Vec::new()));
     simulation.promises = promises;
@@ -126,15 +194,30 @@ pub fn simulate_host(
     if draws_faults {
         let mut random = stream(seed, 11);
         simulation.schedule(unreliable_network(&mut random, faulty));
+        simulation.schedule(late_rare_messages(stream(seed, 15), faulty));
         let has_tactic = random.random_bool(WITH_TACTIC);
         let (drift, guided) = (options.clock_drift_percent, stream(seed, 5));
-        simulation.cluster.guided_faults = Some(GuidedFaults::for_host(guided, election, drift, has_tactic));
+        simulation.cluster.guided_faults = Some(
+            GuidedFaults::for_host(guided, election, drift, has_tactic)
+                .with_optional(settings.optional_faults(), stream(seed, 16)),
+        );
         simulation.tactic = has_tactic.then(|| TacticFaults::new(random, election));
     }
     let ended = simulation.run(options);
+    // The run goes on after such a stop, so that it hides no other violation.
+    let at_stop = simulation.cluster.host.unanswered_at_stop.take();
+    let ended = ended.and(
+        at_stop
+            .filter(|_| settings.promises.calls_return_at_stop)
+            .map_or(Ok(()), Err),
+    );
     let recovery = simulation.recovery.take();
-    let (majority, returned_us, sole_leader) = recovery
-        .map(|it| (it.majority, it.returned_at, it.sole_leader))
+    let (writes, tested_promises) = (
+        simulation.cluster.writes,
+        std::mem::take(&mut simulation.calm.tested),
+    );
+    let (majority, returned_us, sole_leader, writes_at_rest) = recovery
+        .map(|it| (it.majority, it.returned_at, it.sole_leader, it.writes_at_rest))
         .unwrap_or_default();
     let (recorded, faults, _, host) = simulation.finish(ended);
     HostRun {
@@ -143,7 +226,10 @@ pub fn simulate_host(
         calls: host.calls,
         nodes: host.node_log.entries,
         voters: host.node_log.voters,
-        writes: host.writes,
+        writes,
+        writes_at_rest,
+        failed_assertions: host.failed_assertions,
+        tested_promises,
         majority,
         returned_us,
         sole_leader,

@@ -98,6 +98,7 @@ fn absent_after<H: Host>(fault: &Fault, cluster: &Cluster<H>) -> usize {
         fault.nodes().contains(id)
             || !it.runs()
             || it.is_stopped
+            || H::is_stopping(&it.hosted)
             || it.at_sync.is_some()
             || !it.has_shown_life
     });
@@ -124,28 +125,39 @@ impl Promises {
 
     /// Whether the fault is ruled out whatever the cluster is like at its time.
     pub(super) fn always_rule_out(&self, fault: &Fault) -> bool {
-        (self.without.iter()).any(|it| it.scope == Scope::Always && it.is_about(fault.family()))
+        let is_ruled_out = |part: &Fault| {
+            (self.without.iter()).any(|it| it.scope == Scope::Always && it.is_about(part.family()))
+        };
+        !self.without.is_empty() && fault.parts().iter().any(is_ruled_out)
     }
 
     /// Whether the fault must not begin now.
     pub(super) fn rule_out<H: Host>(&self, fault: &Fault, cluster: &Cluster<H>) -> bool {
-        let mut entries = self.without.iter();
-        entries.any(|it| it.is_about(fault.family()) && it.covers(fault, cluster))
-            || self.leaves_too_few(fault, cluster)
+        let is_covered = |part: &Fault| {
+            (self.without.iter()).any(|it| it.is_about(part.family()) && it.covers(part, cluster))
+        };
+        fault.parts().iter().any(is_covered) || self.leaves_too_few(fault, cluster)
     }
 
     fn leaves_too_few<H: Host>(&self, fault: &Fault, cluster: &Cluster<H>) -> bool {
-        let (Fault::RemoveMember(node) | Fault::Demote(node)) = fault else {
-            return false;
-        };
-        let stays = |it: &&NodeId| *it != node && !self.unseated.contains(it);
+        let leaving = unseated_by(fault);
+        let stays = |it: &&NodeId| !leaving.contains(it) && !self.unseated.contains(it);
         // A host itself refuses to go without any voter.
-        self.least_voters > 1 && cluster.members().voters.iter().filter(stays).count() < self.least_voters
+        self.least_voters > 1
+            && !leaving.is_empty()
+            && cluster.members().voters.iter().filter(stays).count() < self.least_voters
     }
 
     pub(super) fn note_change(&mut self, fault: &Fault) {
-        if let Fault::RemoveMember(node) | Fault::Demote(node) = fault {
-            self.unseated.insert(*node);
-        }
+        self.unseated.extend(unseated_by(fault));
     }
+}
+
+/// The nodes whose votes this fault takes.
+fn unseated_by(fault: &Fault) -> Vec<NodeId> {
+    let unseated = |part| match part {
+        Fault::RemoveMember(node) | Fault::Demote(node) => Some(node),
+        _ => None,
+    };
+    fault.parts().into_iter().filter_map(unseated).collect()
 }

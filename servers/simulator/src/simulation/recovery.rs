@@ -7,6 +7,7 @@ use partita_protocols::{NodeId, RequestId};
 
 use crate::cluster::{Cluster, Host};
 use crate::event_queue::{MILLISECOND, Time};
+use crate::host_scenario::{Absence, HostScenario};
 use crate::run_result::Violation;
 
 /// How many appends, and how many reads, must succeed.
@@ -36,6 +37,7 @@ enum Stage {
     LastRest,
     /// An earlier read may be stale, since leases and old leaders outlast the faults. Only this one shows that a write is lost.
     FinalRead,
+    Over,
 }
 
 /// What the simulation is to do.
@@ -46,6 +48,7 @@ pub(super) enum Next {
     HealAll,
     /// Send this node an append, and tell [`Recovery::note_lone_append`].
     AppendAt(NodeId),
+    /// The cluster has recovered. This comes again at each further step.
     End,
 }
 
@@ -53,9 +56,8 @@ pub(super) enum Next {
 pub(super) struct Recovery {
     /// How long each stage may take.
     limit: Time,
-    /// Whether it is to begin with a bare majority.
-    pub(super) wants_bare_majority: bool,
-    /// The nodes of that majority, once they are chosen.
+    pub(super) scenario: HostScenario,
+    /// The nodes of the bare majority, once they are chosen.
     pub(super) majority: Vec<NodeId>,
     /// When the others returned.
     pub(super) returned_at: Option<Time>,
@@ -66,6 +68,9 @@ pub(super) struct Recovery {
     /// How long the final read waits after the last rest. Acknowledgements are still under way then, and a read that only lags must not
     /// be taken for a loss.
     pub(super) settling: Time,
+    /// The writes that the nodes have begun in the second half of that wait, and all before it.
+    pub(super) writes_at_rest: u64,
+    earlier_writes: u64,
     stage: Stage,
     since: Time,
     /// The steps of all nodes before the stage.
@@ -76,10 +81,12 @@ pub(super) struct Recovery {
 }
 
 impl Recovery {
-    pub(super) fn new(limit: Time, wants_bare_majority: bool, max_outage: Option<Time>) -> Recovery {
+    pub(super) fn new(limit: Time, scenario: HostScenario, max_outage: Option<Time>) -> Recovery {
         Recovery {
             limit,
-            wants_bare_majority,
+            scenario,
+            writes_at_rest: 0,
+            earlier_writes: 0,
             majority: Vec::new(),
             returned_at: None,
             sole_leader: None,
@@ -97,24 +104,30 @@ impl Recovery {
     pub(super) fn rests(&self, now: Time) -> bool {
         matches!(
             self.stage,
-            Stage::FirstRest | Stage::LoneAppend { .. } | Stage::LastRest
+            Stage::FirstRest | Stage::LoneAppend { .. } | Stage::LastRest | Stage::Over
         ) || now < self.next_request
     }
 
     /// The node that must get this request, if its client has no choice.
     pub(super) fn node_to_ask<H: Host>(&self, cluster: &Cluster<H>, request: RequestId) -> Option<NodeId> {
         let leader = || self.leaders(cluster).max_by_key(|it| it.1).map(|it| it.0);
+        let of_majority = |turn: u64| self.majority[turn as usize % self.majority.len()];
         match self.stage {
-            Stage::BareMajority => leader().or(Some(self.majority[request.0 as usize % self.majority.len()])),
+            // Only requests to the majority itself prove that it has an outage.
+            Stage::BareMajority if self.scenario.absence != Absence::CutOff && request.0 % 2 == 1 => {
+                Some(of_majority(request.0 / 2))
+            }
+            Stage::BareMajority => leader().or(Some(of_majority(request.0))),
             // A removed leader may serve stale reads for good.
             Stage::FinalRead => leader(),
             _ => None,
         }
     }
 
-    /// The leaders among the nodes that must serve in this stage.
+    /// The leaders among the nodes that must serve in this stage. A node that is only impaired may serve with the majority's help.
     fn leaders<H: Host>(&self, cluster: &Cluster<H>) -> impl Iterator<Item = (NodeId, u64)> {
-        (cluster.leaders()).filter(|it| self.stage != Stage::BareMajority || self.majority.contains(&it.0))
+        let is_cut_off = self.stage == Stage::BareMajority && self.scenario.absence == Absence::CutOff;
+        (cluster.leaders()).filter(move |it| !is_cut_off || self.majority.contains(&it.0))
     }
 
     pub(super) fn note_request(&mut self, now: Time) {
@@ -140,7 +153,13 @@ impl Recovery {
 
     /// Goes on to the next stage if the cluster has achieved this one.
     pub(super) fn advance<H: Host>(&mut self, cluster: &Cluster<H>) -> Result<Next, Violation> {
-        let stage = self.stage;
+        let (stage, waited) = (self.stage, cluster.now - self.since);
+        if stage == Stage::FinalRead && waited < self.settling {
+            if waited <= self.settling / 2 {
+                self.earlier_writes = cluster.writes;
+            }
+            self.writes_at_rest = cluster.writes - self.earlier_writes;
+        }
         self.stage = match stage {
             Stage::Faults if !self.majority.is_empty() => Stage::BareMajority,
             Stage::Faults if cluster.healed_at.is_some() => Stage::FirstRest,
@@ -176,7 +195,8 @@ impl Recovery {
                 self.next_request = self.next_request.max(cluster.now + self.settling);
                 Stage::FinalRead
             }
-            Stage::FinalRead if cluster.read_at >= self.since => return Ok(Next::End),
+            Stage::FinalRead if cluster.read_at >= self.since => Stage::Over,
+            Stage::Over => return Ok(Next::End),
             Stage::FinalRead if cluster.now - self.since >= self.limit => {
                 return Err(self.unserved("no final read", cluster));
             }
@@ -186,6 +206,7 @@ impl Recovery {
         (self.since, self.earlier_steps, self.due_position) = (cluster.now, cluster.counts.steps, 0);
         Ok(match self.stage {
             Stage::LoneAppend { leader, .. } => Next::AppendAt(leader.0),
+            Stage::Over => Next::End,
             _ if stage == Stage::BareMajority => Next::HealAll,
             _ => Next::GoOn,
         })
@@ -205,7 +226,7 @@ impl Recovery {
         let sole = cluster
             .contenders
             .first()
-            .filter(|_| cluster.contenders.len() == 1);
+            .filter(|_| cluster.contenders.len() == 1 && !self.scenario.has_failover);
         self.sole_leader = sole
             .copied()
             .filter(|it| !self.majority.contains(it) && waited >= FAILOVER_LIMIT.min(self.limit));
@@ -248,7 +269,28 @@ impl Recovery {
             [leader] => format!("{leader} leads"),
             _ => format!("{} lead", leaders.join(" and ")),
         };
-        let what = format!("{lacking} succeeded in {}, and {leads}", self.limit_in_words());
+        let others = Vec::from_iter(
+            cluster
+                .nodes
+                .keys()
+                .filter(|it| !self.majority.contains(it))
+                .map(ToString::to_string),
+        )
+        .join(", ");
+        let absence = match (self.stage, self.scenario.absence) {
+            (Stage::BareMajority, Absence::StuckDisk) => format!(", while no write of {others} ends"),
+            (Stage::BareMajority, Absence::Bridge) => {
+                format!(
+                    ", while only {} of that majority reaches {others}",
+                    self.majority[0]
+                )
+            }
+            _ => String::new(),
+        };
+        let what = format!(
+            "{lacking} succeeded in {}, and {leads}{absence}",
+            self.limit_in_words()
+        );
         match self.leaders(cluster).max_by_key(|it| it.1) {
             Some((leader, _)) => Violation::new(Violation::PROGRESS, Some(leader), what),
             None => Violation::new(Violation::LEADERSHIP, None, what),
@@ -258,6 +300,16 @@ impl Recovery {
     /// Whether all members have the leader's position, or nothing says that they should.
     fn has_rested<H: Host>(&mut self, cluster: &Cluster<H>) -> Result<bool, Violation> {
         let waited = cluster.now - self.since;
+        if let Some(node) = cluster.stopping().filter(|_| self.scenario.waits_for_stops) {
+            if waited < self.limit {
+                return Ok(false);
+            }
+            let what = format!(
+                "{node} was asked to stop, and had not ended {} after all faults were healed",
+                self.limit_in_words()
+            );
+            return Err(Violation::new(Violation::STOP_ENDS, Some(node), what));
+        }
         if let Some(node) = lost_member(cluster) {
             if waited < self.limit {
                 return Ok(false);

@@ -4,12 +4,12 @@ use partita_protocols::{Administration, NodeId, Proposal, RequestId};
 
 use super::Simulation;
 use super::clients::Timeout;
-use crate::cluster::Host;
+use crate::cluster::{Host, number};
 use crate::event::{Event, NodeEvent, Outcome, Request};
 use crate::event_queue::{MILLISECOND, Time};
 use crate::load::ClientRequest;
 use crate::run_result::Violation;
-use crate::schedule::Turn;
+use crate::schedule::{Fault, Turn};
 use crate::trace::{EventKind, shortened};
 
 /// How long an idle client waits before it tries again.
@@ -127,26 +127,61 @@ impl<H: Host> Simulation<H> {
         None
     }
 
-    /// Asks the leader to make a learner of a node that `is_voter`, or else is no member. Returns the reason if that is not possible.
-    pub(crate) fn make_learner(&mut self, node: NodeId, is_voter: bool) -> Option<&'static str> {
+    /// Asks the leader for the changes of a fault, as one command. Returns the reason if that is not possible.
+    pub(crate) fn change_members(&mut self, fault: &Fault) -> Option<&'static str> {
         let Some(leader) = self.cluster.leader() else {
             return Some(NO_LEADER);
         };
-        let request = self.new_request(Requester::Operator(self.last_fault));
-        if !is_voter {
-            let what = Administration::AddMember(node);
-            self.operator.ask(request, what, &mut self.cluster.counts);
+        let (request, mut words) = (self.new_request(Requester::Operator(self.last_fault)), Vec::new());
+        for (at, part) in fault.parts().into_iter().enumerate() {
+            let (command, node, what) = match part {
+                Fault::AddMember(node) => ("voter", node, Some(Administration::AddMember(node))),
+                Fault::AddLearner(node) => ("learner", node, Some(Administration::AddMember(node))),
+                Fault::RemoveMember(node) => ("remove", node, Some(Administration::RemoveMember(node))),
+                Fault::Demote(node) => ("demote", node, None),
+                _ => continue,
+            };
+            words.push((command, number(&node).to_owned()));
+            // The operator keeps one change for each request. Those that get no answer may have happened, which is safe to assume.
+            let own = if at == 0 {
+                request
+            } else {
+                self.new_request(Requester::Operator(self.last_fault))
+            };
+            what.into_iter()
+                .for_each(|it| self.operator.ask(own, it, &mut self.cluster.counts));
         }
+        let (command, arguments) = match &words[..] {
+            [only] => only.clone(),
+            all => (
+                "change",
+                Vec::from_iter(all.iter().map(|it| format!("{} {}", it.0, it.1))).join(" "),
+            ),
+        };
         self.send_as_operator(
             leader,
             request,
-            Request::MakeLearner {
+            Request::OfHost {
                 request,
-                node,
-                is_voter,
+                command,
+                arguments,
             },
         );
         None
+    }
+
+    /// Sends a command to a node of a user's host.
+    pub(crate) fn ask_host(&mut self, node: NodeId, command: &'static str, arguments: String) {
+        let request = self.new_request(Requester::Operator(self.last_fault));
+        self.send_as_operator(
+            node,
+            request,
+            Request::OfHost {
+                request,
+                command,
+                arguments,
+            },
+        );
     }
 
     pub(crate) fn administer(&mut self, node: NodeId, what: Administration) {

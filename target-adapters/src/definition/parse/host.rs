@@ -1,6 +1,6 @@
 //! Parses `[host]`, and what a simulation takes from the other tables. A definition that is only simulated needs no nodes and no calls.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -8,6 +8,7 @@ use partita_history::duration;
 use partita_target::Variable;
 
 use crate::definition::keys;
+use crate::definition::toml_schema::{HostPromise, Text};
 use crate::ways::Setting;
 
 /// The program that holds all nodes of a definition in a simulation, and what the definition promises of them.
@@ -21,6 +22,14 @@ pub struct Host {
     pub command: Vec<String>,
     /// Where it runs.
     pub folder: PathBuf,
+    /// The names of its own actions.
+    pub actions: Vec<String>,
+    /// The names of its failure points.
+    pub failure_points: Vec<String>,
+    /// What it promises beyond the usual.
+    pub promises: Vec<HostPromise>,
+    /// Whether the cluster need not serve while a node is away.
+    pub needs_all_nodes: bool,
     /// The variables of the definition.
     pub variables: Vec<Variable>,
     /// The keys that the definition has.
@@ -71,6 +80,14 @@ pub(crate) fn read(path: &Path, text: &str, variant: Option<&str>) -> Result<Opt
                 }
                 None => wrong,
             })?;
+    let mut taken = BTreeSet::new();
+    let mut names = |texts: &[Text]| {
+        let names = texts
+            .iter()
+            .map(|it| source.parse(it, |name| fault_name(name, &mut taken)));
+        names.collect::<Result<Vec<_>, _>>()
+    };
+    let (actions, failure_points) = (names(&host.actions)?, names(&host.failure_points)?);
     let limit = (host.recovery_limit.clone()).or(tables.cluster.recovery_limit.clone());
     let name = source.name(&tables)?;
     let folder = source.folder(&tables).display().to_string();
@@ -85,6 +102,10 @@ pub(crate) fn read(path: &Path, text: &str, variant: Option<&str>) -> Result<Opt
             .map_or(name.clone(), |variant| format!("{name}-{variant}")),
         command: command.iter().map(|it| it.fill(|_, _| "".into())).collect(),
         folder: source.folder(&tables),
+        actions,
+        failure_points,
+        promises: host.promises.clone(),
+        needs_all_nodes: host.needs_all_nodes,
         variables,
         keys: Vec::from_iter(keys().into_iter().filter(|it| tables.written.contains(&it.name))),
         nodes: source.positive(tables.run.nodes.as_ref())?.map(usize::from),
@@ -104,4 +125,21 @@ pub(crate) fn read(path: &Path, text: &str, variant: Option<&str>) -> Result<Opt
         writes_trace: tables.node.trace,
         has_nodes: !tables.is_only_hosted(),
     }))
+}
+
+/// The name of an action or a failure point. It is a word of a command, and a need of a suppression.
+fn fault_name(name: &str, taken: &mut BTreeSet<String>) -> Result<String, String> {
+    let is_word = name.starts_with(|it: char| it.is_ascii_lowercase())
+        && (name.chars()).all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || it == '-');
+    if !is_word {
+        return Err(
+            "write the name of an action or a failure point in small letters, digits and hyphens".into(),
+        );
+    }
+    match taken.insert(name.into()) {
+        true => Ok(name.into()),
+        false => Err(format!(
+            "the host has `{name}` twice: give each action and failure point its own name"
+        )),
+    }
 }

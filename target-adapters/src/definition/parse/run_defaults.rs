@@ -41,6 +41,7 @@ impl Source<'_> {
         defaults.consistency = table.consistency.clone().map(|level| &*level.leak());
         defaults.value_size = table.value_size.clone().map(|size| &*size.leak());
         defaults.without_faults = table.without_faults.clone().leak();
+        defaults.host_faults = Vec::from_iter(tables.host.iter().flat_map(toml_schema::Host::faults)).leak();
         let name_or_path = |text: &String| match text.contains(['.', '/']) {
             true => &*folder
                 .join(text)

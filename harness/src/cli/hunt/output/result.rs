@@ -382,14 +382,10 @@ fn excused(summary: &HuntSummary<'_>) -> String {
 fn suppressions(summary: &HuntSummary<'_>, all: bool) -> String {
     let mut text = String::new();
     let is_fault = |name: &str| {
+        let facts = summary.plan.target.facts();
         partita_nemesis::fault::find(name).is_some()
-            || summary
-                .plan
-                .target
-                .facts()
-                .faults
-                .iter()
-                .any(|it| it.name == name)
+            || facts.faults.iter().any(|it| it.name == name)
+            || facts.run_defaults.host_faults.iter().any(|it| it == name)
     };
     for (suppression, count, since) in summary.matches() {
         let how_often = match suppression.flaw(is_fault) {

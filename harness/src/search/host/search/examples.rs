@@ -159,7 +159,7 @@ impl HostSearch<'_> {
         let signature = &case.signature.clone();
         let with_case = |judged: Judged| Some((judged.case(self.hosted, signature)?, Arc::new(judged)));
         // A host that has hung is not asked to do so again.
-        if first.error.is_some() {
+        if first.error.is_some() || first.has_looped {
             return (case, first);
         }
         let again = runner.replay(&first.scenario, true).ok();
