@@ -36,8 +36,8 @@
 // A wrapper of harness/bindings/trace that is set up while a node starts writes that node's trace. The seed of the run feeds math/rand
 // and crypto/rand.
 //
-// The host goes on when all goroutines wait for a channel, a timer, a sync.Cond or a sync.WaitGroup. A wait for a sync.Mutex does not
-// count, so hold none across Life.Write. Use no file and no socket, and share no channel or timer between runs.
+// The host goes on when all goroutines wait for a channel, a timer, a sync.Cond or a sync.WaitGroup. A wait for a sync.Mutex counts only
+// after partita/host/build, so hold none across Life.Write. Use no file and no socket, and share no channel or timer between runs.
 package host
 
 import (
@@ -74,7 +74,7 @@ func Wanted() bool {
 }
 
 // Main is the host, and returns at the end of its input. The optional commands are those that your nodes understand, out of tick,
-// stop, voter, learner, demote, remove, transfer and snapshot.
+// stop, kill, voter, learner, demote, remove, change, transfer and snapshot.
 //
 // Main calls start for each start of a node. That function must wait neither for time nor for a message, and its writes are durable at once.
 func Main(optionalCommands []string, start func(*Life) Node, options ...Option) {
@@ -114,12 +114,16 @@ type Settings struct {
 
 // Request is what a client or an operator asks of a node.
 type Request struct {
-	// Command is append, read, voter, learner, demote, remove, transfer or snapshot.
+	// Command is append, read, voter, learner, demote, remove, change, transfer, snapshot or act.
 	Command string
+	// Action is what to do for an act: one of the actions of the definition.
+	Action string
+	// Changes has the parts of a change, each with its Command and its Other.
+	Changes []Request
 	// Key names the list of an append or a read, and Value is what to append.
 	Key   string
 	Value int64
-	// Other is the node that a change of members or a transfer is about.
+	// Other is the node that a change of members or a transfer is about. An action may use it.
 	Other int
 }
 

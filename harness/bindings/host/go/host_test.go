@@ -124,6 +124,35 @@ func TestTheTraceBelongsToOneLifeOnTheScaledClock(t *testing.T) {
 	`)
 }
 
+func TestANodeLearnsOfActionsChangesFailurePointsAndKills(t *testing.T) {
+	expect(t, `
+		> begin {"election":5}
+		> start 1
+		> arm 1 jam
+		> act 1 1 jam 2
+		> kill 1
+		> start 1
+		> act 1 2 jam 2
+		> change 1 3 voter 4 remove 2
+		> flush
+		< assertion 1 nothing fails
+		< answer 1 fail {act jam []  0 2} after a kill: false
+		< answer 2 fail {act jam []  0 2} after a kill: true
+		< answer 3 fail {change  [{voter  []  0 4} {remove  []  0 2}]  0 0} after a kill: true
+		< status 1 leader 0 0 1,3 -
+		< done
+	`)
+}
+
+func TestAGoroutineStallsAtALockOnlyAtAnArmedNodeAndWithoutALockOfItsOwn(t *testing.T) {
+	commands := "begin {\"election\":5}\nstart 1\nstart 2\narm 1 stall\nread 1 1 lock\nread 1 2 nested\nread 2 3 lock\nflush\ntime 60000000\nflush\n"
+	effects, complaint := feed(editedToy, commands)
+	before, after, _ := strings.Cut(effects, "done\n")
+	if !strings.HasPrefix(before, "answer 2 ok []\nanswer 3 ok []\n") || after != "answer 1 ok []\ndone\n" {
+		t.Errorf("the host wrote\n%s%s", effects, complaint)
+	}
+}
+
 func runThatReads(seed int, key string) string {
 	return fmt.Sprintf("begin {\"seed\":%d,\"election\":5}\nstart 1\nread 1 1 %s\nflush\n", seed, key)
 }

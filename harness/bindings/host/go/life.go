@@ -17,13 +17,22 @@ type Life struct {
 	Settings
 	// Number is the node's number, from 1 to 9.
 	Number int
+	// AfterKill tells a host that lists "kill" that the page cache has survived the node's last end. Otherwise only durable writes have.
+	AfterKill bool
 
 	run      *run
 	node     Node
 	status   *Status // This is the one that was written last.
+	latest   atomic.Pointer[Status]
+	isAsked  atomic.Bool
 	started  atomic.Bool
 	silenced atomic.Bool
 	crashed  chan struct{}
+	armed    atomic.Pointer[[]string]
+	// This counts how often goroutines have come to each place at which they could stall.
+	visits map[uint64]uint64
+	// This counts the requests that are being served.
+	serving atomic.Int32
 }
 
 // Disk returns what the node keeps across crashes, which empty makes at its first start. Change it only through a write.
@@ -84,6 +93,13 @@ func (l *Life) Exit() {
 	}
 }
 
+// Always reports the assertion with this name as a finding unless it holds. The run goes on.
+func (l *Life) Always(holds bool, name string) {
+	if !holds && !l.silenced.Load() {
+		l.run.output.begin("assertion").number(l.Number).text(name).end()
+	}
+}
+
 // Crashed is closed when the node crashes, which also follows each exit and the end of the run.
 func (l *Life) Crashed() <-chan struct{} {
 	return l.crashed
@@ -128,6 +144,7 @@ func (l *Life) spawn(work func()) {
 
 // blameForPanic names the node if work panics. It does not recover, since that would spoil the stack trace.
 func (l *Life) blameForPanic(work func()) {
+	setStall(l.mayStall)
 	returned := false
 	defer func() {
 		if !returned && !l.silenced.Load() {
@@ -140,17 +157,36 @@ func (l *Life) blameForPanic(work func()) {
 }
 
 func (l *Life) serve(id int, request Request) {
+	l.serving.Add(1)
 	answer := l.node.Serve(request)
+	l.serving.Add(-1)
 	if !l.silenced.Load() {
 		l.run.output.begin("answer").number(id).text(answer.outcome).text(answer.text).end()
 	}
 }
 
+// awaitAnswers gives the requests that a stop has ended some time to return, as a process would before it exits.
+func (l *Life) awaitAnswers() {
+	for ticks := 0; l.serving.Load() > 0 && ticks < 2*stallElectionsMax*l.Election; ticks++ {
+		time.Sleep(l.run.scaled(Tick))
+	}
+}
+
+// askStatus asks in a goroutine, since Status may wait for a lock that a stall keeps taken. The clock would run on while the host waits.
+func (l *Life) askStatus() {
+	if !l.silenced.Load() && !l.isAsked.Swap(true) {
+		go func() {
+			l.latest.Store(new(l.node.Status()))
+			l.isAsked.Store(false)
+		}()
+	}
+}
+
 func (l *Life) reportStatus() {
-	if l.silenced.Load() {
+	if l.silenced.Load() || l.latest.Load() == nil {
 		return
 	}
-	if status := l.node.Status(); l.status == nil || status != *l.status {
+	if status := *l.latest.Load(); l.status == nil || status != *l.status {
 		l.status = new(status)
 		l.run.output.begin("status").number(l.Number).text(status.Role.String()).unsigned(status.Term).unsigned(status.Position).
 			text(status.Voters.String()).text(status.Learners.String()).end()

@@ -49,6 +49,12 @@ func (c *command) request() Request {
 		request.Key = c.word()
 	case "voter", "learner", "demote", "remove", "transfer":
 		request.Other = c.number()
+	case "act":
+		request.Action, request.Other = c.word(), c.number()
+	case "change":
+		for c.hasMore() {
+			request.Changes = append(request.Changes, Request{Command: c.word(), Other: c.number()})
+		}
 	case "snapshot":
 	default:
 		check(fmt.Errorf("there is no command %q", c.name))

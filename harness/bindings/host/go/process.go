@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"runtime"
+	"runtime/coverage"
 	"runtime/debug"
 	"runtime/metrics"
 	"strings"
@@ -68,6 +69,8 @@ func restart(begin command, input *bufio.Reader) {
 	buffered, err := input.Peek(input.Buffered())
 	check(err)
 	check(os.Setenv(unreadVariable, "begin "+begin.rest+"\n"+string(buffered)))
+	// Only a program that was built with -cover has counters, which the new process would lack.
+	_ = coverage.WriteCountersDir(os.Getenv("GOCOVERDIR"))
 	program, err := os.Executable()
 	check(err)
 	check(syscall.Exec(program, os.Args, os.Environ()))

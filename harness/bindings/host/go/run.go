@@ -25,9 +25,10 @@ type run struct {
 
 // slot is what a node has through all of its lives.
 type slot struct {
-	life *Life // This is nil while the node is down.
-	disk any
-	sink trace.Sink
+	life      *Life // This is nil while the node is down.
+	disk      any
+	wasKilled bool
+	sink      trace.Sink
 }
 
 type message struct {
@@ -60,8 +61,11 @@ func (r *run) carryOut(command *command) {
 		if !write.life.silenced.Load() {
 			write.stored()
 		}
-	case "crash":
+	case "arm", "disarm":
+		r.life(command.number()).arm(command.word(), command.name == "arm")
+	case "crash", "kill":
 		life := r.life(command.number())
+		r.slots[life.Number].wasKilled = command.name == "kill"
 		for command.hasMore() {
 			r.writes.get(command.number()).change()
 		}
@@ -70,6 +74,7 @@ func (r *run) carryOut(command *command) {
 		life := r.life(command.number())
 		life.spawn(func() {
 			life.node.(Stopper).Stop()
+			life.awaitAnswers()
 			life.Exit()
 		})
 	case "flush":
@@ -101,12 +106,13 @@ func (r *run) life(number int) *Life {
 }
 
 func (r *run) startNode(number int) {
-	life := &Life{Settings: r.settings, Number: number, run: r, crashed: make(chan struct{})}
 	slot := &r.slots[number]
+	life := &Life{Settings: r.settings, Number: number, AfterKill: slot.wasKilled, run: r, visits: map[uint64]uint64{}, crashed: make(chan struct{})}
 	slot.life, slot.sink.Name = life, "n"+strconv.Itoa(number)
 	slot.sink.During(life.TraceWriter(), func() {
 		life.blameForPanic(func() { life.node = r.start(life) })
 	})
+	setStall(nil)
 	life.started.Store(true)
 }
 
@@ -118,6 +124,12 @@ func (r *run) crash(life *Life) {
 }
 
 func (r *run) flush() {
+	for number := range r.slots {
+		if life := r.slots[number].life; life != nil {
+			life.askStatus()
+		}
+	}
+	synctest.Wait()
 	for number := range r.slots {
 		if life := r.slots[number].life; life != nil {
 			life.reportStatus()

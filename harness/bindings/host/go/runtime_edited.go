@@ -8,3 +8,8 @@ import "runtime"
 func seedRuntime(seed uint64) {
 	runtime.SeedBubble(seed)
 }
+
+// setStall has this goroutine, and those that it starts, call stall before they take a lock or use a channel.
+func setStall(stall func()) {
+	runtime.SetStall(stall)
+}

@@ -4,3 +4,6 @@ package host
 
 // seedRuntime can do nothing after a plain `go build`, so seeds do not repeat.
 func seedRuntime(uint64) {}
+
+// setStall can do nothing either, so no goroutine stalls.
+func setStall(func()) {}

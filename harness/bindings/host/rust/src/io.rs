@@ -37,6 +37,10 @@ pub(crate) trait World: Send + Sync + RefUnwindSafe {
     fn variable(&self, name: &str) -> Option<String>;
     fn records(&self, file: &str) -> Vec<Vec<u8>>;
     fn carry_out(&self, effect: Effect);
+
+    fn is_armed(&self, _point: &str) -> bool {
+        false
+    }
 }
 
 pub(crate) enum Effect {
@@ -48,6 +52,7 @@ pub(crate) enum Effect {
     Answer(RequestId, Answer),
     Trace(String),
     Log(String),
+    Assertion(String),
     Exit,
 }
 
@@ -64,6 +69,7 @@ pub(crate) struct Write {
     pub change: Change,
 }
 
+#[derive(Clone)]
 pub(crate) enum Change {
     Append(Vec<u8>),
     Replace(Vec<Vec<u8>>),
@@ -203,6 +209,18 @@ impl Io {
     /// Answers a request, at most once.
     pub fn answer(&self, request: RequestId, answer: Answer) {
         self.0.world.carry_out(Effect::Answer(request, answer));
+    }
+
+    /// Whether the simulator has armed this one of the `failure_points` of the definition.
+    pub fn fails(&self, point: &str) -> bool {
+        self.0.world.is_armed(point)
+    }
+
+    /// An assertion. If it does not hold, a simulation has a finding and goes on, and a real server panics.
+    pub fn always(&self, holds: bool, name: &str) {
+        if !holds {
+            self.0.world.carry_out(Effect::Assertion(name.replace('\n', " ")));
+        }
     }
 
     /// Whether anybody reads the trace.

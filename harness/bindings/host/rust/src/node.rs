@@ -5,7 +5,9 @@ use crate::Io;
 /// One node of your library. All numbers that name nodes here are [ids](Io::id).
 pub trait Node {
     /// The optional calls that the simulator may make: any of `voter`, `learner`, `demote`, `remove`, `transfer`
-    /// and `snapshot`. A real server has no routes for the others.
+    /// and `snapshot`. A real server has no routes for the others. With `change`, the simulator also calls
+    /// [`change`](Node::change). With `kill`, a node can read records that are not durable yet, so it must write to
+    /// their file before it relies on them.
     const COMMANDS: &[&str] = &[];
 
     /// Starts the node from what [`Io::records`] has. A crash drops the node, and its `Io` then does nothing.
@@ -13,6 +15,15 @@ pub trait Node {
 
     /// Handles the inputs that have come since the last step, and works until nothing is left to do.
     fn step(&mut self, inputs: Vec<Input>);
+
+    /// Carries out one of the `actions` of the definition, which only the simulator asks for. `other` is a second
+    /// node, for an action that needs one. A step follows.
+    fn act(&mut self, _action: &str, _other: u64) -> Answer {
+        Answer::fail("there is no such action")
+    }
+
+    /// Asks for these changes of the members as one, and gives `request` its answer then or later. A step follows.
+    fn change(&mut self, _request: RequestId, _changes: Vec<Call>) {}
 
     /// Describes the node. It is called after each step, so it should be cheap.
     fn status(&self) -> Status;

@@ -8,6 +8,7 @@ import (
 	"math/rand"
 	randv2 "math/rand/v2"
 	"os"
+	"sync"
 	"time"
 
 	"partita/host"
@@ -38,6 +39,18 @@ func (n *node) Serve(request host.Request) host.Answer {
 		n.life.Write(func() { *n.list = append(*n.list, request.Value) })
 		n.life.Send(1, "Appended", func(receiver host.Node) { receiver.(*node).life.Log("heard") })
 		return host.OK()
+	case request.Command == "act" || request.Command == "change":
+		n.life.Always(!n.life.Fails(request.Action), "nothing fails")
+		return host.Fail(fmt.Errorf("%v after a kill: %t", request, n.life.AfterKill))
+	case request.Key == "lock" || request.Key == "nested":
+		var outer, inner sync.Mutex
+		if request.Key == "nested" {
+			outer.TryLock()
+		}
+		for range 1000 {
+			inner.Lock()
+			inner.Unlock()
+		}
 	case request.Key == "chance":
 		return host.Info(errors.New(chance()))
 	case request.Key == "leak":

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::disk::Disks;
-use super::network::{Delivery, Network, Order};
-use super::process::{Outbox, Panicked, Process, catch_panic};
-use crate::io::{Effect, Settings, split_mix};
+use super::network::{Arrival, Delivery, Network};
+use super::process::{Order, Outbox, Panicked, Process, catch_panic};
+use crate::io::{Effect, Settings, World, split_mix};
 use crate::{Answer, Input, Io, Node, RequestId, Result, Role, Status};
 
 /// The settings of `begin`.
@@ -79,10 +79,7 @@ impl<N: Node> Cluster<N> {
             logs: run.logs,
             traces: true,
         };
-        let outbox = Arc::new(Outbox::new(
-            run.variables.clone(),
-            self.disks.files(number).clone(),
-        ));
+        let outbox = Arc::new(Outbox::new(run.variables.clone(), self.disks.readable(number)));
         let Ok(node) = catch_panic(|| N::start(Io::new(settings, outbox.clone()))) else {
             return report_panic(number, &outbox, output);
         };
@@ -90,11 +87,12 @@ impl<N: Node> Cluster<N> {
         self.work(number, output)
     }
 
-    pub fn crash(&mut self, number: u64, kept_stores: &[u64]) -> Result<()> {
+    /// Ends a node. The page cache survives only if it `is_kill`.
+    pub fn crash(&mut self, number: u64, kept_stores: &[u64], is_kill: bool) -> Result<()> {
         for &store in kept_stores {
             self.disks.make_durable(store)?;
         }
-        self.disks.drop_pending(number);
+        self.disks.end_process(number, is_kill);
         self.network.disconnect(number);
         Ok(catch_panic(|| drop(self.processes.remove(&number)))?)
     }
@@ -107,16 +105,37 @@ impl<N: Node> Cluster<N> {
         self.work(number, output)
     }
 
+    pub fn order(
+        &mut self,
+        number: u64,
+        request: RequestId,
+        order: Order,
+        output: &mut impl Write,
+    ) -> Result<()> {
+        if let Some(process) = self.processes.get_mut(&number) {
+            process.orders.push((request, order));
+        }
+        self.work(number, output)
+    }
+
+    pub fn arm(&mut self, number: u64, point: &str, is_armed: bool) {
+        if let Some(process) = self.processes.get(&number) {
+            let mut armed = process.outbox.armed.lock().unwrap();
+            armed.remove(point);
+            armed.extend(is_armed.then(|| point.to_owned()));
+        }
+    }
+
     pub fn deliver(&mut self, id: u64, output: &mut impl Write) -> Result<()> {
-        let Some(Delivery { message, order }) = self.network.deliver(id)? else {
+        let Some(Delivery { message, arrival }) = self.network.deliver(id)? else {
             return Ok(());
         };
         let (from, to) = (message.from, message.to);
-        if order == Order::Late && self.processes.get(&to).is_some_and(|it| it.keeps_order) {
+        if arrival == Arrival::Late && self.processes.get(&to).is_some_and(|it| it.keeps_order) {
             return Ok(());
         }
         let bytes = message.bytes.clone();
-        if order == Order::AfterGap {
+        if arrival == Arrival::AfterGap {
             self.give(from, Input::Reconnected(to), output)?;
             self.give(to, Input::Reconnected(from), output)?;
         }
@@ -147,11 +166,23 @@ impl<N: Node> Cluster<N> {
                     write_status(number, &status, output)?;
                     process.reported = Some(status);
                 }
-                if process.inputs.is_empty() {
+                if process.inputs.is_empty() && process.orders.is_empty() {
                     return Ok(());
                 }
                 let inputs = std::mem::take(&mut process.inputs);
-                if catch_panic(|| process.node.step(inputs)).is_err() {
+                let step = || {
+                    for (request, order) in process.orders.drain(..) {
+                        match order {
+                            Order::Act(action, other) => {
+                                let answer = process.node.act(&action, other);
+                                process.outbox.carry_out(Effect::Answer(request, answer));
+                            }
+                            Order::Change(changes) => process.node.change(request, changes),
+                        }
+                    }
+                    process.node.step(inputs);
+                };
+                if catch_panic(step).is_err() {
                     return report_panic(number, &process.outbox, output);
                 }
                 continue;
@@ -171,6 +202,7 @@ impl<N: Node> Cluster<N> {
                 Effect::Answer(request, answer) => write_answer(request, &answer, output)?,
                 Effect::Trace(line) => writeln!(output, "{line}")?,
                 Effect::Log(text) => write_log(number, &text, output)?,
+                Effect::Assertion(name) => writeln!(output, "assertion {number} {name}")?,
                 Effect::Exit => {
                     process.has_exited = true;
                     writeln!(output, "exit {number}")?;

@@ -14,6 +14,8 @@ pub(super) struct Disks {
     files: BTreeMap<u64, Files>,
     /// In the order of their making.
     pending: Vec<Pending>,
+    /// The writes of killed processes that are only in the page cache, in the same order.
+    cached: Vec<Pending>,
     last_store: u64,
 }
 
@@ -43,8 +45,19 @@ pub(super) struct Stored {
 }
 
 impl Disks {
-    pub fn files(&mut self, node: u64) -> &Files {
+    fn files(&mut self, node: u64) -> &Files {
         self.files.entry(node).or_default()
+    }
+
+    /// The records that a new process of the node can read.
+    pub fn readable(&mut self, node: u64) -> Files {
+        if self.cached.iter().all(|it| it.node != node) {
+            return self.files(node).clone();
+        }
+        let files = Arc::new(Mutex::new(self.files(node).lock().unwrap().clone()));
+        let own = self.cached.iter().filter(|it| it.node == node);
+        own.for_each(|it| apply(&files, it.target.clone()));
+        files
     }
 
     /// Returns the write's number if it begins now. The simulator ends writes in any order, so it learns of only
@@ -79,14 +92,11 @@ impl Disks {
         let write = self.pending.remove(place.ok_or("no such write is pending")?);
         let next = self.pending.iter().find(|it| it.shares_file_with(&write));
         let next_store = next.map(|it| it.store);
-        if let Some((file, change)) = write.target {
-            let mut files = self.files(write.node).lock().unwrap();
-            let records = files.entry(file).or_default();
-            match change {
-                Change::Append(record) => records.push(record),
-                Change::Replace(new_records) => *records = new_records,
-            }
-        }
+        // A sync makes all of its file durable.
+        let files = self.files(write.node).clone();
+        let earlier = self.cached.extract_if(.., |it| it.shares_file_with(&write));
+        earlier.for_each(|it| apply(&files, it.target));
+        apply(&files, write.target);
         Ok(Stored {
             node: write.node,
             id: write.id,
@@ -94,7 +104,21 @@ impl Disks {
         })
     }
 
-    pub fn drop_pending(&mut self, node: u64) {
-        self.pending.retain(|it| it.node != node);
+    /// A kill leaves the node's pending writes in the page cache, and a power cut empties that.
+    pub fn end_process(&mut self, node: u64, is_kill: bool) {
+        self.cached
+            .extend(self.pending.extract_if(.., |it| it.node == node));
+        self.cached.retain(|it| is_kill || it.node != node);
+    }
+}
+
+fn apply(files: &Files, target: Option<(String, Change)>) {
+    if let Some((file, change)) = target {
+        let mut files = files.lock().unwrap();
+        let records = files.entry(file).or_default();
+        match change {
+            Change::Append(record) => records.push(record),
+            Change::Replace(new_records) => *records = new_records,
+        }
     }
 }

@@ -12,7 +12,7 @@ use std::str::Split;
 
 use crate::{Call, Input, Node, RequestId, Result};
 use cluster::{Cluster, Run};
-use process::Panicked;
+use process::{Order, Panicked};
 
 /// Large enough that most batches leave in one system call.
 const OUTPUT_BUFFER_BYTES: usize = 1 << 16;
@@ -58,10 +58,27 @@ fn carry_out<N: Node>(line: &str, cluster: &mut Cluster<N>, output: &mut impl Wr
         "tick" => cluster.give(words.number()?, Input::Tick, output)?,
         "deliver" => cluster.deliver(words.number()?, output)?,
         "stored" => cluster.stored(words.number()?, output)?,
-        "crash" => {
+        "arm" | "disarm" => cluster.arm(words.number()?, words.text()?, command == "arm"),
+        "act" => {
+            let (node, request) = (words.number()?, RequestId(words.number()?));
+            cluster.order(
+                node,
+                request,
+                Order::Act(words.text()?.into(), words.number()?),
+                output,
+            )?;
+        }
+        "change" => {
+            let (node, request, mut changes) = (words.number()?, RequestId(words.number()?), Vec::new());
+            while let Some(kind) = words.0.next() {
+                changes.push(Call::about(kind, words.number()?).ok_or("there is no such change")?);
+            }
+            cluster.order(node, request, Order::Change(changes), output)?;
+        }
+        "crash" | "kill" => {
             let node = words.number()?;
             let kept: std::result::Result<Vec<u64>, _> = words.0.map(str::parse).collect();
-            cluster.crash(node, &kept?)?;
+            cluster.crash(node, &kept?, command == "kill")?;
         }
         "flush" => {
             output.write_all(b"done\n")?;

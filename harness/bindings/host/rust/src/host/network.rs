@@ -28,11 +28,11 @@ struct Link {
 
 pub(super) struct Delivery<'a> {
     pub message: &'a Message,
-    pub order: Order,
+    pub arrival: Arrival,
 }
 
 #[derive(PartialEq)]
-pub(super) enum Order {
+pub(super) enum Arrival {
     Next,
     AfterGap,
     /// This message or a later one has come before.
@@ -62,13 +62,13 @@ impl Network {
         sent.was_delivered = true;
         let message = &sent.message;
         let link = self.links.entry((message.from, message.to)).or_default();
-        let order = match sent.sequence.saturating_sub(link.delivered) {
-            0 => Order::Late,
-            1 => Order::Next,
-            _ => Order::AfterGap,
+        let arrival = match sent.sequence.saturating_sub(link.delivered) {
+            0 => Arrival::Late,
+            1 => Arrival::Next,
+            _ => Arrival::AfterGap,
         };
         link.delivered = link.delivered.max(sent.sequence);
-        Ok(Some(Delivery { message, order }))
+        Ok(Some(Delivery { message, arrival }))
     }
 
     /// Leaves a gap in each link of a node, since its crash also loses the messages that waited inside it.

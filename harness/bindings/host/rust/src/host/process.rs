@@ -1,6 +1,6 @@
 //! One life of a simulated node, from its start to its crash.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::panic::{self, AssertUnwindSafe};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -8,17 +8,24 @@ use std::sync::{Arc, Mutex};
 
 use super::disk::Files;
 use crate::io::{Effect, World};
-use crate::{Input, Status, WriteId};
+use crate::{Call, Input, RequestId, Status, WriteId};
 
 pub(super) struct Process<N> {
     pub node: N,
     pub outbox: Arc<Outbox>,
     /// The inputs that wait for the next step.
     pub inputs: Vec<Input>,
+    /// The requests that have their own methods, and wait likewise.
+    pub orders: Vec<(RequestId, Order)>,
     pub waits_for: Option<WriteId>,
     pub has_exited: bool,
     pub keeps_order: bool,
     pub reported: Option<Status>,
+}
+
+pub(super) enum Order {
+    Act(String, u64),
+    Change(Vec<Call>),
 }
 
 impl<N> Process<N> {
@@ -27,6 +34,7 @@ impl<N> Process<N> {
             node,
             outbox,
             inputs: Vec::new(),
+            orders: Vec::new(),
             waits_for: None,
             has_exited: false,
             keeps_order: false,
@@ -40,6 +48,7 @@ pub(super) struct Outbox {
     effects: Mutex<VecDeque<Effect>>,
     variables: Arc<BTreeMap<String, String>>,
     files: Files,
+    pub armed: Mutex<BTreeSet<String>>,
 }
 
 impl Outbox {
@@ -48,6 +57,7 @@ impl Outbox {
             effects: Mutex::default(),
             variables,
             files,
+            armed: Mutex::default(),
         }
     }
 
@@ -67,6 +77,10 @@ impl World for Outbox {
 
     fn carry_out(&self, effect: Effect) {
         self.effects.lock().unwrap().push_back(effect);
+    }
+
+    fn is_armed(&self, point: &str) -> bool {
+        self.armed.lock().unwrap().contains(point)
     }
 }
 

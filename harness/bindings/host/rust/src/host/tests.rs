@@ -1,7 +1,7 @@
 //! Feeds commands to a host whose node does what the keys of its requests say.
 
 use super::serve;
-use crate::{Answer, Call, Input, Io, Node, Status};
+use crate::{Answer, Call, Input, Io, Node, RequestId, Status};
 
 struct Puppet(Io);
 
@@ -17,6 +17,7 @@ impl Puppet {
             ("order", _) => io.keep_order(),
             ("trace", _) => io.trace("commit", r#""last":1"#),
             ("random", _) => io.log(io.random()),
+            ("assert", point) => io.always(!io.fails(point), "nothing fails"),
             ("exit", _) => io.exit(),
             _ => panic!("the puppet can't {order}"),
         }
@@ -45,6 +46,14 @@ impl Node for Puppet {
                 other => self.0.log(format_args!("{other:?}")),
             }
         }
+    }
+
+    fn act(&mut self, action: &str, other: u64) -> Answer {
+        Answer::fail(format_args!("{action} with {other}"))
+    }
+
+    fn change(&mut self, request: RequestId, changes: Vec<Call>) {
+        self.0.answer(request, Answer::fail(format_args!("{changes:?}")));
     }
 
     fn status(&self) -> Status {
@@ -108,6 +117,30 @@ fn a_crash_keeps_only_the_listed_writes_and_no_held_effect() {
     assert_eq!(
         effects("append 1 1 append:a,append:a,sync:b,send 5; crash 1 1; start 1; read 1 2 a; read 1 3 b"),
         "store 1 1; store 1 3; answer 2 ok [5]; answer 3 ok []"
+    );
+}
+
+#[test]
+fn a_kill_leaves_a_write_readable_and_only_a_sync_of_its_file_makes_it_durable() {
+    let killed =
+        "append 1 1 append:a,append:b 5; kill 1; start 1; read 1 2 a; append 1 3 append:b 6; stored 3";
+    assert_eq!(
+        effects(&format!("{killed}; crash 1; start 1; read 1 4 a; read 1 5 b")),
+        "store 1 1; store 1 2; answer 2 ok [5]; store 1 3; log 1 Stored(WriteId(1)); answer 4 ok []; answer 5 ok [5,6]"
+    );
+}
+
+#[test]
+fn actions_and_changes_wait_for_a_write_and_a_failure_point_is_armed_at_one_node() {
+    assert_eq!(
+        effects("append 1 1 sync:a 5; act 1 2 poke 2; change 1 3 voter 3 remove 2; flush; stored 1"),
+        "store 1 1; done; answer 2 fail poke with 2; answer 3 fail [Voter(3), Remove(2)]; log 1 Stored(WriteId(1))"
+    );
+    assert_eq!(
+        effects(
+            "arm 1 jam; append 2 1 assert:jam 0; append 1 2 assert:jam 0; disarm 1 jam; append 1 3 assert:jam 0"
+        ),
+        "assertion 1 nothing fails"
     );
 }
 
