@@ -13,6 +13,14 @@ func (n *node) apply(entries []*raftpb.Entry) {
 		return
 	}
 	n.outside.mayStall()
+	n.applyInMemory(entries)
+	// A stopped Node has returned no members.
+	if n.durableState && len(n.members.GetVoters()) > 0 {
+		n.outside.keepState(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: new(n.applied), ConfState: n.members}, Data: n.state.encode()})
+	}
+}
+
+func (n *node) applyInMemory(entries []*raftpb.Entry) {
 	n.mutex.Lock()
 	defer n.mutex.Unlock()
 	for _, entry := range entries {
@@ -42,8 +50,8 @@ func decoded[Change proto.Message](entry *raftpb.Entry, change Change) Change {
 func (n *node) applyChange(entry *raftpb.Entry, change raftpb.ConfChangeI) {
 	before := len(n.allMembers())
 	// A forwarded proposal can come late, when it no longer fits the members. The README says to cancel it so.
-	for _, step := range change.AsV2().GetChanges() {
-		if n.objection(step.GetType(), step.GetNodeId()) != nil {
+	if steps := change.AsV2().GetChanges(); n.objection(steps...) != nil {
+		for _, step := range steps {
 			step.NodeId = new(raft.None)
 		}
 	}
@@ -79,9 +87,11 @@ func (n *node) restore(snapshot *raftpb.Snapshot) {
 	}
 }
 
-// snapshotIfDue needs no lock, since only its own goroutine writes what it reads. A new member refuses any snapshot that does not list it.
+// snapshotIfDue also takes one for a new member, which refuses any snapshot that does not list it.
 func (n *node) snapshotIfDue() {
-	if n.hasNewMember || n.applied-n.snapshotIndex >= n.snapshotEvery {
+	var isDue bool
+	n.locked(func() { isDue = n.hasNewMember || n.applied >= n.snapshotIndex+n.snapshotEvery })
+	if isDue {
 		n.withStorage(n.takeSnapshot)
 	}
 }

@@ -16,15 +16,17 @@ import (
 	"partita/host"
 )
 
-var optionalCommands = []string{"tick", "voter", "learner", "demote", "remove", "transfer", "snapshot"}
+var optionalCommands = []string{"tick", "stop", "voter", "learner", "demote", "remove", "change", "transfer", "snapshot"}
 
 // A thread stalls at one in so many of the places where it may.
 const stallOneIn = 4
 
 // guest surrounds a node that lives in a host. Its id is its number, since the simulator adds no removed node again.
 type guest struct {
-	node *node
-	life *host.Life
+	node    *node
+	life    *host.Life
+	disk    *guestDisk
+	stopped chan struct{}
 }
 
 func startGuest(life *host.Life) host.Node {
@@ -38,22 +40,33 @@ func startGuest(life *host.Life) host.Node {
 	for number := 1; number <= life.Voters && life.Number <= life.Voters; number++ {
 		founders = append(founders, uint64(number))
 	}
-	storage := openStorage(openGuestDisk(life), &options, uint64(life.Number), founders)
+	disk := openGuestDisk(life)
+	storage := openStorage(disk, &options, uint64(life.Number), founders)
 	config := options.config(life.Election, life.Heartbeat)
 	config.Logger = newGuestLogger(life)
 
-	g := &guest{life: life}
+	g := &guest{life: life, disk: disk, stopped: make(chan struct{})}
 	g.node = newNode(context.Background(), &options, storage, g)
+	g.node.resume(disk.durable.state)
 	g.node.start(config, founders)
 	go func() {
 		g.node.run()
 		life.Exit()
+		close(g.stopped)
 	}()
 	return g
 }
 
 func (g *guest) Tick() {
 	g.node.tick()
+}
+
+func (g *guest) Stop() {
+	g.node.stop()
+	select {
+	case <-g.stopped:
+	case <-g.life.Crashed():
+	}
 }
 
 func (g *guest) Release() {
@@ -73,6 +86,14 @@ func (g *guest) Serve(request host.Request) host.Answer {
 		list, err = g.node.call(ctx, command{key: request.Key})
 	case "snapshot":
 		err = g.node.snapshot(ctx)
+	case "act":
+		err = g.node.act(ctx, request.Action, uint64(request.Other))
+	case "change":
+		var changes []*raftpb.ConfChangeSingle
+		for _, part := range request.Changes {
+			changes = append(changes, &raftpb.ConfChangeSingle{Type: changeTypes[part.Command].Enum(), NodeId: new(uint64(part.Other))})
+		}
+		err = g.node.changeSeveral(ctx, changes)
 	default:
 		err = g.node.change(ctx, request.Command, uint64(request.Other))
 	}
@@ -115,6 +136,14 @@ func (g *guest) mayStall() {
 	if rand.IntN(stallOneIn) == 0 {
 		g.life.Hold()
 	}
+}
+
+func (g *guest) always(holds bool, name string) {
+	g.life.Always(holds, name)
+}
+
+func (g *guest) keepState(state *raftpb.Snapshot) {
+	g.life.Write(func() { g.disk.durable.state = state })
 }
 
 func (g *guest) transmit(message *raftpb.Message) {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
@@ -63,10 +64,10 @@ func (n *node) changeFor(action string, id uint64) (*raftpb.ConfChangeV2, error)
 	if id == n.storage.id && !n.leaderLeaves {
 		return nil, fmt.Errorf("%w: the leader must hand over first", errRefused)
 	}
-	if err := n.objection(changeTypes[action], id); err != nil {
+	change := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: changeTypes[action].Enum(), NodeId: &id}}}
+	if err := n.objection(change.Changes...); err != nil {
 		return nil, err
 	}
-	change := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: changeTypes[action].Enum(), NodeId: &id}}}
 	if n.joint {
 		change.Transition = raftpb.ConfChangeTransitionJointImplicit.Enum()
 	}
@@ -74,14 +75,30 @@ func (n *node) changeFor(action string, id uint64) (*raftpb.ConfChangeV2, error)
 }
 
 // objection depends only on the applied entries, so all nodes judge an entry alike.
-func (n *node) objection(kind raftpb.ConfChangeType, id uint64) error {
-	switch {
-	case slices.Contains(n.state.Retired, id):
-		return fmt.Errorf("%w: this id was removed", errRefused)
-	case kind != raftpb.ConfChangeAddNode && slices.Equal(n.members.GetVoters(), []uint64{id}):
+func (n *node) objection(steps ...*raftpb.ConfChangeSingle) error {
+	voters := slices.Clone(n.members.GetVoters())
+	for _, step := range steps {
+		if slices.Contains(n.state.Retired, step.GetNodeId()) {
+			return fmt.Errorf("%w: this id was removed", errRefused)
+		}
+		voters = slices.DeleteFunc(voters, func(id uint64) bool { return id == step.GetNodeId() })
+		if step.GetType() == raftpb.ConfChangeAddNode {
+			voters = append(voters, step.GetNodeId())
+		}
+	}
+	if len(voters) == 0 {
 		return fmt.Errorf("%w: the last voter must stay", errRefused)
 	}
 	return nil
+}
+
+// changeSeveral proposes the steps as one change, which the library makes through joint consensus. It does not wait for that.
+func (n *node) changeSeveral(ctx context.Context, steps []*raftpb.ConfChangeSingle) error {
+	isOwn := func(step *raftpb.ConfChangeSingle) bool { return step.GetNodeId() == n.storage.id }
+	if n.raft.Status().RaftState != raft.StateLeader || !n.leaderLeaves && slices.ContainsFunc(steps, isOwn) {
+		return fmt.Errorf("%w: this node does not lead, or must hand over first", errRefused)
+	}
+	return n.raft.ProposeConfChange(ctx, &raftpb.ConfChangeV2{Changes: steps})
 }
 
 func (n *node) hasChanged(action string, id uint64) bool {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"math"
 	"sync"
 
 	"go.etcd.io/raft/v3"
@@ -16,6 +17,9 @@ type surroundings interface {
 	transmit(*raftpb.Message)
 	// mayStall marks a place at which a real thread can be held up for any time.
 	mayStall()
+	always(holds bool, name string)
+	// keepState makes the state durable, apart from the log.
+	keepState(*raftpb.Snapshot)
 }
 
 // node drives the library's Node, as its README shows.
@@ -65,6 +69,14 @@ func newNode(life context.Context, options *options, storage *storage, outside s
 	n.life, n.stop = context.WithCancel(life)
 	n.restore(must(storage.Snapshot()))
 	return n
+}
+
+// resume takes the state that was durable by itself, if that is newer than the snapshot.
+func (n *node) resume(state *raftpb.Snapshot) {
+	if snapshotIndex := n.snapshotIndex; state.GetMetadata().GetIndex() > snapshotIndex {
+		n.restore(state)
+		n.storage.members, n.snapshotIndex = n.members, snapshotIndex
+	}
 }
 
 // start takes the founders of a new cluster, or none for a node that waits to be added.
@@ -132,12 +144,29 @@ func (n *node) noteRole(ready raft.Ready) {
 func (n *node) handle(ready raft.Ready) {
 	n.withStorage(func() {
 		n.tracer.Saved(ready, n.storage.save(ready.HardState, ready.Snapshot, ready.Entries, ready.MustSync))
+		n.checkUncommitted()
 	})
 	n.send(ready.Messages...)
 	n.install(ready.Snapshot)
 	n.apply(ready.CommittedEntries)
 	n.raft.Advance()
 	n.snapshotIfDue()
+}
+
+// checkUncommitted holds a leader to MaxUncommittedEntriesSize, which only a single proposal may exceed.
+func (n *node) checkUncommitted() {
+	limit, state := n.library.MaxUncommittedEntriesSize, n.storage.hardState()
+	first, last := max(state.GetCommit()+1, must(n.storage.FirstIndex())), must(n.storage.LastIndex())
+	if limit == 0 || n.role != raft.StateLeader || first > last {
+		return
+	}
+	var bytes, proposals uint64
+	for _, entry := range must(n.storage.Entries(first, last+1, math.MaxUint64)) {
+		if entry.GetTerm() == state.GetTerm() && len(entry.GetData()) > 0 {
+			bytes, proposals = bytes+uint64(len(entry.GetData())), proposals+1
+		}
+	}
+	n.outside.always(bytes <= limit || proposals == 1, "a leader's uncommitted entries stay within their limit")
 }
 
 // startThreads starts the two threads that AsyncStorageWrites asks for, and returns what then handles a Ready.
@@ -191,8 +220,11 @@ func (n *node) work(tasks <-chan func()) {
 func (n *node) handleAppend(message *raftpb.Message) {
 	n.withStorage(func() {
 		n.tracer.Appended(message, n.storage.save(hardStateOf(message), message.Snapshot, message.Entries, len(message.Responses) > 0))
+		if !n.queueSnapshots {
+			n.install(message.Snapshot)
+		}
 	})
-	if !raft.IsEmptySnap(message.Snapshot) {
+	if n.queueSnapshots && !raft.IsEmptySnap(message.Snapshot) {
 		put(n.life, n.applies, func() { n.install(message.Snapshot) })
 	}
 	n.send(message.Responses...)

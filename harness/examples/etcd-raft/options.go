@@ -8,12 +8,13 @@ import (
 
 // options has a flag for each variable of cluster.toml, which says what they mean.
 type options struct {
-	founding, reads, writes   string
-	overlap, forward, joint   bool
-	leaderLeaves, exitRemoved bool
-	snapshotEvery             uint64
-	mangle                    int
-	library                   raft.Config
+	founding, reads, writes      string
+	overlap, forward, joint      bool
+	leaderLeaves, exitRemoved    bool
+	queueSnapshots, durableState bool
+	snapshotEvery                uint64
+	mangle                       int
+	library                      raft.Config
 }
 
 func (o *options) define(flags *flag.FlagSet) {
@@ -25,6 +26,8 @@ func (o *options) define(flags *flag.FlagSet) {
 	flags.BoolVar(&o.joint, "joint", false, "")
 	flags.BoolVar(&o.leaderLeaves, "leader-leaves", true, "")
 	flags.BoolVar(&o.exitRemoved, "exit-removed", false, "")
+	flags.BoolVar(&o.queueSnapshots, "queue-snapshots", false, "")
+	flags.BoolVar(&o.durableState, "durable-state", false, "")
 	flags.Uint64Var(&o.snapshotEvery, "snapshot-every", 100, "")
 	flags.IntVar(&o.mangle, "mangle", 0, "")
 	flags.BoolVar(&o.library.PreVote, "pre-vote", false, "")

@@ -62,6 +62,26 @@ func (n *node) change(ctx context.Context, action string, id uint64) error {
 	return n.changeMembers(ctx, action, id)
 }
 
+// act makes one of the calls that cluster.toml lists as actions.
+func (n *node) act(ctx context.Context, action string, other uint64) error {
+	switch action {
+	case "campaign":
+		return n.raft.Campaign(ctx)
+	case "forget-leader":
+		return n.raft.ForgetLeader(ctx)
+	case "hand-over":
+		// A follower forwards it, and the other node may be a learner or no member.
+		n.raft.TransferLeadership(ctx, n.raft.Status().Lead, other)
+	case "report-unreachable":
+		n.raft.ReportUnreachable(other)
+	case "describe":
+		n.logger.Infof("%s", n.raft.Status().String())
+	default:
+		return fmt.Errorf("%w: there is no such action", errRefused)
+	}
+	return nil
+}
+
 func awaited[T any](ctx context.Context, results <-chan T) (result T, err error) {
 	select {
 	case result = <-results:

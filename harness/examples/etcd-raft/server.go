@@ -75,3 +75,12 @@ func serve() {
 }
 
 func (*server) mayStall() {}
+
+func (*server) always(holds bool, name string) {
+	if !holds {
+		log.Panic("assertion failed: ", name)
+	}
+}
+
+// keepState does nothing, since only a host has durable_state.
+func (*server) keepState(*raftpb.Snapshot) {}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"math"
 
 	"go.etcd.io/raft/v3"
@@ -25,6 +26,8 @@ type storage struct {
 	id      uint64
 	disk    disk
 	isSplit bool
+	// These are the members of a state that was durable by itself, and is newer than the snapshot.
+	members *raftpb.ConfState
 }
 
 // openStorage gives an empty disk this id. Founders are those of a new cluster, or none for a node that waits to be added.
@@ -56,6 +59,12 @@ func (s *storage) replay(records []*record) {
 	state := s.hardState()
 	commit := max(state.GetCommit(), must(s.FirstIndex())-1)
 	s.remember(&raftpb.HardState{Term: new(state.GetTerm()), Vote: new(state.GetVote()), Commit: &commit}, nil, nil)
+}
+
+// InitialState gives the members at the index that the node has applied.
+func (s *storage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
+	state, members, err := s.MemoryStorage.InitialState()
+	return state, cmp.Or(s.members, members), err
 }
 
 func hardStateOf(message *raftpb.Message) *raftpb.HardState {

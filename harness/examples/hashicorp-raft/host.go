@@ -87,6 +87,8 @@ func (n *hostedNode) Serve(request host.Request) host.Answer {
 		return answerOf(err)
 	case "append":
 		return answerOf(n.server.append(request.Key, request.Value))
+	case "act":
+		return answerOf(n.server.act(request.Action, idOf(request.Other), addressOf(request.Other)))
 	default:
 		return answerOf(n.server.change(request.Command, idOf(request.Other), addressOf(request.Other)))
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"slices"
 	"time"
 
@@ -43,13 +44,27 @@ type hostedStore struct {
 var (
 	errNotFound = errors.New("not found") // The library knows a missing key by this text.
 	errClosed   = errors.New("database not open")
+	errDisk     = errors.New("input/output error")
 )
+
+// failsNow tells whether a call fails at the failure point io-errors. Some succeed, so that any call of a sequence can be the first to fail.
+func failsNow(life *host.Life) bool {
+	return life.Fails("io-errors") && rand.IntN(2) == 0
+}
 
 func newHostedStore(life *host.Life, disk *disk, stall func()) *hostedStore {
 	return &hostedStore{life: life, disk: disk, stall: stall, writing: make(chan struct{}, 1)}
 }
 
+// write can fail, which the library survives.
 func (s *hostedStore) write(change func()) error {
+	if failsNow(s.life) {
+		return errDisk
+	}
+	return s.writeWithoutFail(change)
+}
+
+func (s *hostedStore) writeWithoutFail(change func()) error {
 	s.stall()
 	s.writing <- struct{}{}
 	defer func() { <-s.writing }()
@@ -72,7 +87,12 @@ func (s *hostedStore) Set(key, value []byte) error {
 }
 
 func (s *hostedStore) SetUint64(key []byte, number uint64) error {
-	return s.write(func() { s.disk.numbers[string(key)] = number })
+	change := func() { s.disk.numbers[string(key)] = number }
+	// The library panics by design if it can't store its term.
+	if string(key) == "CurrentTerm" {
+		return s.writeWithoutFail(change)
+	}
+	return s.write(change)
 }
 
 func (s *hostedStore) Get(key []byte) ([]byte, error) {
@@ -154,6 +174,9 @@ func newestFirst(a, b storedSnapshot) int {
 func (s hostedSnapshots) Create(
 	version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, _ raft.Transport,
 ) (raft.SnapshotSink, error) {
+	if failsNow(s.life) {
+		return nil, errDisk
+	}
 	id := fmt.Sprintf("%d-%d-%d", term, index, time.Now().UnixMilli())
 	meta := raft.SnapshotMeta{Version: version, ID: id, Index: index, Term: term, Configuration: members, ConfigurationIndex: membersIndex}
 	return &hostedSink{store: s, meta: meta}, nil
@@ -176,7 +199,7 @@ func (s hostedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, err
 }
 
 type hostedSink struct {
-	bytes.Buffer
+	data  bytes.Buffer
 	store hostedSnapshots
 	meta  raft.SnapshotMeta
 	ended bool
@@ -184,6 +207,13 @@ type hostedSink struct {
 
 func (s *hostedSink) ID() string {
 	return s.meta.ID
+}
+
+func (s *hostedSink) Write(data []byte) (int, error) {
+	if failsNow(s.store.life) {
+		return 0, errDisk
+	}
+	return s.data.Write(data)
 }
 
 func (s *hostedSink) Cancel() error {
@@ -195,9 +225,12 @@ func (s *hostedSink) Close() error {
 	if s.ended {
 		return nil
 	}
-	s.ended, s.meta.Size = true, int64(s.Len())
+	s.ended, s.meta.Size = true, int64(s.data.Len())
+	if failsNow(s.store.life) {
+		return errDisk
+	}
 	s.store.life.Write(func() {
-		all := append(s.store.disk.snapshots, storedSnapshot{s.meta, s.Bytes()})
+		all := append(s.store.disk.snapshots, storedSnapshot{s.meta, s.data.Bytes()})
 		slices.SortFunc(all, newestFirst)
 		s.store.disk.snapshots = all[:min(len(all), keptSnapshots)]
 	})

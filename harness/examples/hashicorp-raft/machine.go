@@ -63,6 +63,19 @@ type storingMembers struct{ *machine }
 
 func (storingMembers) StoreConfiguration(uint64, raft.Configuration) {}
 
+// batching gets the changes of members among the commands.
+type batching struct{ storingMembers }
+
+func (b batching) ApplyBatch(entries []*raft.Log) []any {
+	results := make([]any, len(entries))
+	for place, entry := range entries {
+		if entry.Type == raft.LogCommand {
+			results[place] = b.Apply(entry)
+		}
+	}
+	return results
+}
+
 func (m *machine) progress() (applied uint64, checksum uint32) {
 	m.mutex.Lock()
 	defer m.mutex.Unlock()

@@ -18,6 +18,9 @@ type options struct {
 	inFlight      int
 	transferTries int
 	storeMembers  bool
+	batchMachine  bool
+	monotonic     bool
+	cache         int
 	syncSnapshots bool
 	atomicVotes   bool
 	mangle        int
@@ -44,6 +47,9 @@ func defineOptions(flags *flag.FlagSet) *options {
 	flags.IntVar(&o.inFlight, "in-flight", raft.DefaultMaxRPCsInFlight, "")
 	flags.IntVar(&o.transferTries, "transfer-tries", 1, "")
 	flags.BoolVar(&o.storeMembers, "store-members", false, "")
+	flags.BoolVar(&o.batchMachine, "batch-machine", false, "")
+	flags.BoolVar(&o.monotonic, "monotonic", false, "")
+	flags.IntVar(&o.cache, "cache", 0, "")
 	flags.BoolVar(&o.syncSnapshots, "sync-snapshots", false, "")
 	flags.BoolVar(&o.atomicVotes, "atomic-votes", false, "")
 	flags.IntVar(&o.mangle, "mangle", 0, "")

@@ -44,11 +44,26 @@ type withoutFastPath struct{ transport }
 
 func (withoutFastPath) SetHeartbeatHandler(func(raft.RPC)) {}
 
+// monotonic asks the library to leave no gaps in the log, as a write-ahead log must.
+type monotonic struct{ raft.LogStore }
+
+func (monotonic) IsMonotonic() bool { return true }
+
 func startServer(options *options, config *raft.Config, store database, snapshots raft.SnapshotStore, network transport) *server {
 	s := &server{options: options, machine: newMachine(), store: store}
 	var fsm raft.FSM = s.machine
 	if options.storeMembers {
 		fsm = storingMembers{s.machine}
+	}
+	if options.batchMachine {
+		fsm = batching{storingMembers{s.machine}}
+	}
+	var logs raft.LogStore = store
+	if options.monotonic {
+		logs = monotonic{logs}
+	}
+	if options.cache > 0 {
+		logs = must(raft.NewLogCache(options.cache, logs))
 	}
 	var stable raft.StableStore = store
 	if options.atomicVotes {
@@ -57,7 +72,7 @@ func startServer(options *options, config *raft.Config, store database, snapshot
 	if !options.fast {
 		network = withoutFastPath{network}
 	}
-	s.node = must(rafttrace.NewRaft(config, fsm, store, stable, snapshots, rafttrace.Mangled(options.mangle, network)))
+	s.node = must(rafttrace.NewRaft(config, fsm, logs, stable, snapshots, rafttrace.Mangled(options.mangle, network)))
 	return s
 }
 
@@ -83,7 +98,8 @@ func (s *server) endsItself(stopped <-chan struct{}) bool {
 
 // hadNoEffect tells the errors that promise that nothing happened.
 func hadNoEffect(err error) bool {
-	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) || errors.Is(err, raft.ErrNothingNewToSnapshot)
+	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) || errors.Is(err, raft.ErrNothingNewToSnapshot) ||
+		errors.Is(err, errors.ErrUnsupported)
 }
 
 func (s *server) append(key string, value int64) error {

@@ -30,8 +30,8 @@ type CallId = u64;
 pub enum Message {
     Request(CallId, Request),
     Response(CallId, Vec<u8>),
-    /// Asks the receiver to stand for election.
-    Elect,
+    /// Asks the receiver to stand for election, unless it has a later vote than the sender's.
+    Elect(Vote),
 }
 
 #[derive(Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
 use openraft::ServerState;
-use partita_host::{Answer, Input, Io, Node, Role, Status};
+use partita_host::{Answer, Call, Input, Io, Node, RequestId, Role, Status};
 
 use crate::disk::PendingWrites;
 use crate::log::Log;
@@ -27,7 +27,9 @@ pub struct OpenRaftNode {
 }
 
 impl Node for OpenRaftNode {
-    const COMMANDS: &[&str] = &["voter", "learner", "demote", "remove", "transfer", "snapshot"];
+    const COMMANDS: &[&str] = &[
+        "voter", "learner", "demote", "remove", "change", "transfer", "snapshot",
+    ];
 
     fn start(io: Io) -> Self {
         let writes = PendingWrites::default();
@@ -64,6 +66,21 @@ impl Node for OpenRaftNode {
             }
         }
         self.tasks.settle();
+    }
+
+    fn act(&mut self, action: &str, _: u64) -> Answer {
+        let Some(server) = self.server.get() else {
+            return Answer::fail("starting");
+        };
+        self.tasks.spawn(server.clone().act(action.to_owned()));
+        Answer::Unknown
+    }
+
+    fn change(&mut self, request: RequestId, changes: Vec<Call>) {
+        match self.server.get() {
+            Some(server) => self.tasks.spawn(server.clone().change_several(request, changes)),
+            None => self.io.answer(request, Answer::fail("starting")),
+        }
     }
 
     fn status(&self) -> Status {
@@ -103,7 +120,8 @@ impl OpenRaftNode {
                     .spawn(network::respond(self.io.clone(), raft, from, call, request));
             }
             Message::Response(call, response) => self.network.complete(call, response),
-            Message::Elect => self.tasks.spawn(async move { _ = raft.trigger().elect().await }),
+            Message::Elect(vote) if raft.metrics().borrow().vote > vote => {}
+            Message::Elect(_) => self.tasks.spawn(async move { _ = raft.trigger().elect().await }),
         }
     }
 }

@@ -53,6 +53,45 @@ impl Server {
         self.io.answer(request, answer);
     }
 
+    pub async fn act(self, action: String) {
+        let (trigger, last) = (self.raft.trigger(), self.raft.metrics().borrow().last_log_index);
+        // Each fails only if the library has stopped, which the node notices anyway.
+        _ = match action.as_str() {
+            "campaign" => trigger.elect().await,
+            "heartbeat" => trigger.heartbeat().await,
+            _ => trigger.purge_log(last.unwrap_or(0)).await,
+        };
+    }
+
+    /// The library replaces all voters at once, but only with nodes that are members.
+    pub async fn change_several(self, request: RequestId, changes: Vec<Call>) {
+        let metrics = self.raft.metrics().borrow().clone();
+        if metrics.state != ServerState::Leader
+            || self.keeps_leader && changes.iter().any(|it| self.costs_own_vote(it))
+        {
+            return self
+                .io
+                .answer(request, Answer::fail("not the leader, or not afterwards"));
+        }
+        let groups = metrics.membership_config.membership().get_joint_config();
+        let mut voters = groups.last().cloned().unwrap_or_default();
+        for change in &changes {
+            match *change {
+                Call::Voter(node) => {
+                    _ = self.raft.add_learner(node, EmptyNode {}, false).await;
+                    voters.insert(node);
+                }
+                Call::Demote(node) | Call::Remove(node) => drop(voters.remove(&node)),
+                _ => {}
+            }
+        }
+        let demotes = changes.iter().any(|it| matches!(it, Call::Demote(_)));
+        let answer = self
+            .change(ChangeMembers::ReplaceAllVoters(voters), demotes)
+            .await;
+        self.io.answer(request, answer);
+    }
+
     async fn write(&self, command: Vec<u8>) -> Answer {
         match self.raft.client_write(command).await {
             Ok(response) => response.data.answer.expect("a command has an answer"),
@@ -107,7 +146,11 @@ impl Server {
         if node == self.io.id() {
             return Answer::Ok;
         }
-        self.io.send(node, "Elect", encode(&Message::Elect));
+        self.io.send(
+            node,
+            "Elect",
+            encode(&Message::Elect(self.raft.metrics().borrow().vote)),
+        );
         Answer::Unknown
     }
 }

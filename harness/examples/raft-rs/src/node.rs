@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use partita_host::{Input, Io, Node, RequestId, Role, Status, WriteId};
+use partita_host::{Answer, Call, Input, Io, Node, RequestId, Role, Status, WriteId};
 use partita_raft_rs::Trace;
 use protobuf::Message as _;
 use raft::StateRole;
@@ -40,7 +40,9 @@ pub struct Replica {
 }
 
 impl Node for Replica {
-    const COMMANDS: &[&str] = &["voter", "learner", "demote", "remove", "transfer", "snapshot"];
+    const COMMANDS: &[&str] = &[
+        "voter", "learner", "demote", "remove", "change", "transfer", "snapshot",
+    ];
 
     fn start(io: Io) -> Self {
         let store = Store::open(io.clone()).expect("the records are this server's");
@@ -88,12 +90,37 @@ impl Node for Replica {
             self.handle_ready();
         }
         self.answer_reads();
-        if self.state.applied - self.raw.store().snapshot_index() >= self.settings.snapshot_interval {
+        let store = self.raw.store();
+        let is_wanted =
+            (store.snapshot_index() + 1..=self.state.applied).contains(&store.wanted_snapshot.get());
+        if is_wanted || self.state.applied - store.snapshot_index() >= self.settings.snapshot_interval {
             self.take_snapshot();
         }
         if !self.leads() {
             self.abandon_requests();
         }
+    }
+
+    fn act(&mut self, action: &str, other: u64) -> Answer {
+        match action {
+            "request-snapshot" => {
+                return self
+                    .raw
+                    .request_snapshot()
+                    .map_or_else(Answer::fail, |()| Answer::Ok);
+            }
+            "campaign" if self.raw.raft.promotable() => self.raw.campaign().expect("any voter may campaign"),
+            "ping" => self.raw.ping(),
+            "report-unreachable" => self.raw.report_unreachable(other),
+            // A follower forwards it, and `other` may be a learner or no member.
+            "hand-over" => self.raw.transfer_leader(other),
+            _ => return Answer::fail("this node can't do that"),
+        }
+        Answer::Ok
+    }
+
+    fn change(&mut self, request: RequestId, changes: Vec<Call>) {
+        self.change_several(request, &changes);
     }
 
     fn status(&self) -> Status {

@@ -43,7 +43,7 @@ impl Replica {
             self.advance(ready, write);
         }
         // A campaign reads the log from the applied index on, and panics if a snapshot has replaced that.
-        if has_snapshot {
+        if has_snapshot && self.settings.advance_snapshot {
             self.raw.advance_apply_to(self.state.applied);
         }
         if !self.settings.overlap {

@@ -33,10 +33,10 @@ impl Replica {
             _ if self.raw.raft.has_pending_conf() || !members.voters_outgoing.is_empty() => {
                 self.refuse(request, "another change is under way");
             }
-            Call::Voter(id) if !is_voter(id) => self.change(request, ConfChangeType::AddNode, id),
-            Call::Learner(id) if !is_member(id) => self.change(request, ConfChangeType::AddLearnerNode, id),
-            Call::Demote(id) if is_voter(id) => self.change(request, ConfChangeType::AddLearnerNode, id),
-            Call::Remove(id) if is_member(id) => self.change(request, ConfChangeType::RemoveNode, id),
+            Call::Voter(id) if !is_voter(id) => self.propose_change(request, &[call]),
+            Call::Learner(id) if !is_member(id) => self.propose_change(request, &[call]),
+            Call::Demote(id) if is_voter(id) => self.propose_change(request, &[call]),
+            Call::Remove(id) if is_member(id) => self.propose_change(request, &[call]),
             // Nothing needs to change. A deposed leader may know outdated members, but it can't commit this empty entry.
             Call::Voter(_) | Call::Learner(_) | Call::Demote(_) | Call::Remove(_) => {
                 self.propose(request, Vec::new())
@@ -53,13 +53,36 @@ impl Replica {
         self.wait(request, proposed);
     }
 
-    fn change(&mut self, request: RequestId, change_type: ConfChangeType, node_id: u64) {
+    /// The library makes several changes through joint consensus.
+    pub fn change_several(&mut self, request: RequestId, changes: &[Call]) {
+        let members = &self.state.members;
+        let mut voters = members.voters.clone();
+        for (kind, id) in changes.iter().filter_map(single) {
+            voters.retain(|it| *it != id);
+            voters.extend((kind == ConfChangeType::AddNode).then_some(id));
+        }
+        let has_retired = changes
+            .iter()
+            .filter_map(single)
+            .any(|it| self.state.retired.contains(&it.1));
+        if !self.leads() || self.raw.raft.has_pending_conf() || !members.voters_outgoing.is_empty() {
+            self.refuse(request, "this node does not lead, or another change is under way");
+        } else if voters.is_empty() || has_retired {
+            self.refuse(request, "a voter must stay, and no removed node may return");
+        } else {
+            self.propose_change(request, changes);
+        }
+    }
+
+    fn propose_change(&mut self, request: RequestId, changes: &[Call]) {
         let mut change = ConfChangeV2::default();
-        change.changes.push(ConfChangeSingle {
-            change_type,
-            node_id,
-            ..Default::default()
-        });
+        for (change_type, node_id) in changes.iter().filter_map(single) {
+            change.changes.push(ConfChangeSingle {
+                change_type,
+                node_id,
+                ..Default::default()
+            });
+        }
         if self.settings.joint {
             change.transition = ConfChangeTransition::Implicit;
         }
@@ -82,5 +105,14 @@ impl Replica {
         for request in waiting.chain(self.changing.take()) {
             self.io.answer(request, Answer::Unknown);
         }
+    }
+}
+
+fn single(call: &Call) -> Option<(ConfChangeType, u64)> {
+    match *call {
+        Call::Voter(id) => Some((ConfChangeType::AddNode, id)),
+        Call::Learner(id) | Call::Demote(id) => Some((ConfChangeType::AddLearnerNode, id)),
+        Call::Remove(id) => Some((ConfChangeType::RemoveNode, id)),
+        _ => None,
     }
 }

@@ -14,6 +14,7 @@ pub struct Settings {
     pub term_first: bool,
     pub store_commit: bool,
     pub apply_first: bool,
+    pub advance_snapshot: bool,
 }
 
 impl Settings {
@@ -28,6 +29,7 @@ impl Settings {
             term_first: io.is_on("term_first"),
             store_commit: io.is_on("store_commit"),
             apply_first: io.is_on("apply_first"),
+            advance_snapshot: io.is_on("advance_snapshot"),
         }
     }
 }

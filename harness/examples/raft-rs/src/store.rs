@@ -3,6 +3,8 @@
 //!
 //! The library can read a change at once. It is durable only when the returned write is.
 
+use std::cell::Cell;
+
 use partita_host::{Io, WriteId};
 use protobuf::{CodedInputStream, Message, ProtobufResult};
 use raft::prelude::{Entry, HardState, RaftState, Snapshot, Storage};
@@ -16,6 +18,8 @@ pub struct Store {
     hard_state: HardState,
     /// The entries after the snapshot.
     entries: Vec<Entry>,
+    /// The least index of a snapshot that the library has asked for in vain.
+    pub wanted_snapshot: Cell<u64>,
 }
 
 impl Store {
@@ -27,6 +31,7 @@ impl Store {
             snapshot: Snapshot::default(),
             hard_state: HardState::default(),
             entries: Vec::new(),
+            wanted_snapshot: Cell::new(0),
         };
         let Some((snapshot, log)) = records.split_first() else {
             store.snapshot.mut_metadata().mut_conf_state().voters = store.io.founders().to_vec();
@@ -156,6 +161,7 @@ impl Storage for Store {
 
     fn snapshot(&self, least_index: u64, _: u64) -> raft::Result<Snapshot> {
         if self.snapshot_index() < least_index.max(1) {
+            self.wanted_snapshot.set(least_index.max(1));
             return Err(StorageError::SnapshotTemporarilyUnavailable.into());
         }
         Ok(self.snapshot.clone())
