@@ -28,6 +28,8 @@ pub struct Trace {
     pub quotes: BTreeMap<u64, String>,
     /// The first step that breaks an invariant unless the design allows for it, with the line that would declare that.
     pub(crate) doubtful_step: Option<String>,
+    /// The invariants of all such steps.
+    pub doubted: BTreeSet<&'static str>,
     /// The lines that were skipped, although they look like events, each with what is wrong with it.
     pub slips: Vec<(u64, String)>,
     /// The nodes that have written events.
@@ -182,6 +184,11 @@ impl Trace {
                     .then(|| sum(|it| Some(it.truncations)).unwrap_or(0)),
             },
             doubtful_step: checker.doubtful_steps().find(|it| !follows(it.0)).map(doubted),
+            doubted: checker
+                .doubtful_steps()
+                .filter(|it| !follows(it.0))
+                .map(|it| it.0.invariant)
+                .collect(),
             sites,
             slips: checker.slips().map(|it| (it.0, it.1.into())).collect(),
             writers: checker.writers().map(str::to_owned).collect(),

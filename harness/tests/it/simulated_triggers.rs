@@ -90,6 +90,24 @@ fn a_symptom_that_comes_without_the_trigger_is_new_although_every_seed_was_suppr
 }
 
 #[test]
+fn a_doubtful_step_leaves_a_search_open_unless_its_invariant_is_suppressed_in_that_seed() {
+    let Some(sample) = Sample::new() else { return };
+    sample.edit("toy.toml", "sync = [1]", "sync = [1]\nlease = [1, 0]");
+    sample.at_request(&[
+        "if not hasattr(self.io.run, 'asked'):",
+        "    self.io.run.asked = self.io.trace('start', term=3, vote=[0, ''], entries=[])",
+        "    self.io.trace('stored', term=4)",
+        "    self.io.trace('ask', term=5, last=[0, 0])",
+    ]);
+    suppress(
+        &sample,
+        "check = 'consensus'\nfamily = 'durable-first'\nneeds = ['lease=1']",
+    );
+    sample.simulate(0, "--seeds 2 --variable lease=1");
+    sample.simulate(2, "--seeds 2 --variable lease=0");
+}
+
+#[test]
 fn a_symptom_that_is_hidden_in_every_seed_is_not_tested() {
     let Some(sample) = Sample::new() else { return };
     sample.edit("toy.toml", "sync = [1]", "sync = [1]\nidle = [0, 1]");

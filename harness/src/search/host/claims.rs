@@ -18,7 +18,6 @@ use crate::run::lock;
 use crate::text::units::counted;
 use crate::triage::Case;
 use crate::triage::known::Suppression;
-use crate::triage::trigger::Trigger;
 
 /// The seeds get at least so many times as long as the tests. A test may overrun, and all must stay below a quarter of the search.
 const SEEDS_TO_TESTS: u32 = 4;
@@ -83,18 +82,10 @@ pub(crate) struct Claim {
     leaves_gap: bool,
 }
 
-/// The trigger with which a suppression would hide the symptom of `own` in a run that `had` this.
-fn hiding(hosted: &Hosted, own: &Suppression, had: &Trigger) -> Option<Trigger> {
-    let alike = hosted.suppressions.iter().filter(|it| it.covers(own));
-    alike
-        .filter_map(|it| it.trigger_among(had))
-        .min_by_key(Trigger::len)
-}
-
 /// A scenario in which no suppression would hide that symptom, as far as can be told before it runs.
 fn escaping(hosted: &Hosted, own: &Suppression, mut had: Had<'_>, random: &mut Random) -> Option<Scenario> {
     for _ in 0..CHANGES_MAX {
-        let Some(trigger) = hiding(hosted, own, &had.all()) else {
+        let Some(trigger) = hosted.hiding(own, &had.all()) else {
             return Some(had.into_scenario());
         };
         let mut needs = Vec::from_iter(trigger);
@@ -129,7 +120,7 @@ impl Claims {
         ledger.time_of_seeds += took;
         for (at, it) in hosted.suppressions.iter().enumerate() {
             let account = ledger.accounts.entry(at).or_default();
-            account.blind_seeds += u64::from(hiding(hosted, it, &all).is_some());
+            account.blind_seeds += u64::from(hosted.hiding(it, &all).is_some());
             account.hidden += hidden.iter().filter(|it| **it == at).count() as u64;
         }
         drop(ledger);

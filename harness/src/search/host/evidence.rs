@@ -317,7 +317,7 @@ pub(super) fn add_loop(evidence: &mut Evidence, run: &HostRun, stack: &str) {
     let at = clock(run.recorded.report.virtual_us * 1_000, 3);
     let stack = (!stack.is_empty()).then(|| format!(". It was here:\n{stack}"));
     let what = format!(
-        "at {at} the host began to compute, and had not ended its batch after 15 s of real time{}",
+        "at {at} the host began a batch, and was still computing after more than 10 s of real time{}",
         stack.unwrap_or_default()
     );
     add_broken_invariant(evidence, run, (NO_ENDLESS_LOOP, None), what);

@@ -41,6 +41,7 @@ use crate::plan::variables;
 use crate::registry::consistency::Consistency;
 use crate::registry::name_lookup::unknown;
 use crate::triage::known::{self, Suppression};
+use crate::triage::trigger::Trigger;
 
 /// The workload whose calls a host takes, and whose object its findings name.
 const WORKLOAD: &str = "list";
@@ -251,6 +252,14 @@ impl Hosted {
             let value = scenario.host.as_ref()?.variables.get(&it.name)?;
             (*value != it.values[0]).then_some((it.name.as_str(), value.as_str()))
         })
+    }
+
+    /// The trigger with which a suppression would hide the symptom of `own` in a run that `had` this.
+    fn hiding(&self, own: &Suppression, had: &Trigger) -> Option<Trigger> {
+        let alike = self.suppressions.iter().filter(|it| it.covers(own));
+        alike
+            .filter_map(|it| it.trigger_among(had))
+            .min_by_key(Trigger::len)
     }
 
     fn recovery_limit(&self) -> Duration {

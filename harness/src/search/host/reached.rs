@@ -58,8 +58,11 @@ impl Reached {
         let lacking = OPTIONAL_COMMANDS
             .into_iter()
             .filter(|it| !commands.iter().any(|own| own == it));
-        let of_commands =
-            listed(lacking).map(|it| format!("{it}, which the host does not list among its commands"));
+        // Such a host is killed too, but then keeps all that it has written.
+        let of_cache = (lacking.clone().any(|it| it == "kill"))
+            .then(|| "a power cut that takes what a killed process had not synced, since the host does not list `kill`".into());
+        let of_commands = listed(lacking.filter(|it| *it != "kill"))
+            .map(|it| format!("{it}, which the host does not list among its commands"));
         let of_processes = host
             .keys
             .iter()
@@ -91,6 +94,7 @@ impl Reached {
         Ok(Reached {
             known_gaps: (of_commands
                 .into_iter()
+                .chain(of_cache)
                 .chain(of_liveness.map(str::to_owned))
                 .chain([of_processes]))
             .collect(),

@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use partita_checker::Verdict;
 use partita_history::printable;
 use partita_simulator::{CallOutcome, Phase, Scenario};
+use partita_stored_run::CheckKind;
 
 use self::examples::Examples;
 use super::claims::{self, Claim, Claims};
@@ -169,6 +170,7 @@ impl HostSearch<'_> {
         searched.tested.add(&judged, self.hosted);
         let further = tried.further.iter().flat_map(|it| &it.0);
         let ending = totals.add(
+            self.hosted,
             &judged,
             &Vec::from_iter(tried.cases.iter().chain(further).cloned()),
         );
@@ -192,7 +194,7 @@ impl HostSearch<'_> {
 }
 
 impl Totals {
-    fn add(&mut self, judged: &Judged, cases: &[Case]) -> Ending {
+    fn add(&mut self, hosted: &Hosted, judged: &Judged, cases: &[Case]) -> Ending {
         let (report, summary) = (&judged.run.recorded.report, &judged.summary);
         self.elections += report.counts.leaderships.saturating_sub(1);
         let succeeded = judged
@@ -209,14 +211,16 @@ impl Totals {
         self.checked.extend(&judged.checked);
         self.unchecked.extend(&judged.unchecked);
         let told = |why: &str| format!("seed {}: {}", report.seed, printable(why));
-        let open = summary.checks.iter().find(|it| it.verdict == Verdict::Unknown);
+        let has_known_doubts = judged.has_known_doubts(hosted);
+        let mut unknown = summary.checks.iter().filter(|it| it.verdict == Verdict::Unknown);
+        let open = unknown.find(|it| !has_known_doubts || CheckKind::of(it) != CheckKind::Consensus);
         let ending = match open {
             _ if !cases.is_empty() && !are_known(cases) => Ending::Violated,
             Some(check) => {
                 self.unjudged.get_or_insert_with(|| told(&check.reason));
                 Ending::Unjudged
             }
-            None if !cases.is_empty() => Ending::Known,
+            None if !cases.is_empty() || has_known_doubts => Ending::Known,
             None if summary.verdict == Verdict::Valid => Ending::Passed,
             None => {
                 self.too_little.get_or_insert_with(|| told(&summary.reason));

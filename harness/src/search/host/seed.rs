@@ -13,7 +13,7 @@ use partita_simulator::{
 };
 use partita_stored_run::evidence::Evidence;
 use partita_stored_run::node_record::NodeRecord;
-use partita_stored_run::{RunFile, Summary};
+use partita_stored_run::{CheckKind, RunFile, Summary};
 use regex::Regex;
 
 use super::had::Had;
@@ -22,6 +22,7 @@ use super::{Hosted, WORKLOAD, evidence};
 use crate::judge::trace_file::Trace;
 use crate::judge::violations::{self, Violation};
 use crate::simulate::{fault_events, run_directory, scenario_file};
+use crate::triage::known::Suppression;
 use crate::triage::signature::Signature;
 use crate::triage::trigger::{Need, Trigger, defaults, without_milder};
 use crate::triage::{Case, known};
@@ -54,6 +55,8 @@ pub(crate) struct Judged {
     /// The invariants that its trace had the events for, and those that it had not.
     pub(super) checked: Vec<&'static str>,
     pub(super) unchecked: Vec<&'static str>,
+    /// The invariants whose doubtful steps are all that its trace leaves open.
+    doubted: BTreeSet<&'static str>,
     /// What was wrong with the host, if it hung or wrote nonsense. The run is judged up to there.
     pub(crate) error: Option<String>,
 }
@@ -224,6 +227,8 @@ impl<'a> Runner<'a> {
             .flat_map(|it| &it.unchecked)
             .map(|it| it.0)
             .collect();
+        let whole = trace.as_ref().filter(|it| it.report.beyond_limit.is_none());
+        let doubted = whole.map(|it| it.doubted.clone()).unwrap_or_default();
         let summary = crate::judge::judge_in_memory(&evidence, &history, (&record, trace), model)?;
         Ok(Judged {
             violations: violations::in_order(&evidence, &summary, WORKLOAD),
@@ -238,6 +243,7 @@ impl<'a> Runner<'a> {
             summary,
             checked,
             unchecked,
+            doubted,
         })
     }
 }
@@ -283,6 +289,19 @@ impl Judged {
             case.raised_at = Vec::from_iter(places.map(|it| it.as_str())).join(", ");
         }
         cases
+    }
+
+    /// Whether it has doubtful steps, and each would be suppressed as a violation. Safe or not, none of them is then new.
+    pub(super) fn has_known_doubts(&self, hosted: &Hosted) -> bool {
+        let is_known = |invariant: &&str| {
+            let symptom = Suppression {
+                check: CheckKind::Consensus.name().into(),
+                family: (*invariant).into(),
+                ..Suppression::default()
+            };
+            hosted.hiding(&symptom, &self.had(hosted).all()).is_some()
+        };
+        !self.doubted.is_empty() && self.doubted.iter().all(is_known)
     }
 
     /// The signatures of its violations, also of those that have followed others.

@@ -7,6 +7,7 @@ use partita_history::{clock, counted};
 use partita_simulator::{
     Absence, HostScenario, Options, Overrides, Recorded, Report, Scenario, Violation, minimize,
 };
+use partita_stored_run::CheckKind;
 
 use super::Hosted;
 use super::seed::{Judged, Runner};
@@ -118,13 +119,13 @@ pub(super) fn shrink(trials: &Trials<'_>, scenario: &Scenario, explained: Option
         small.map_or(scenario.clone(), |it| it.0)
     };
     let fails = |it: &Scenario| run(it, it.overrides()).report.violation.is_some();
-    // A shrunk scenario may have no second leader, although the library does replace its leader.
-    let mut plain = scenario.clone();
-    plain.host.iter_mut().for_each(|it| it.has_failover = true);
-    let simpler: [fn(&mut HostScenario); 3] = [
-        |it| it.ends_calmly = false,
-        |it| it.absence = Absence::CutOff,
-        |it| it.bare_majority = false,
+    let (mut plain, is_of_recovery) = (scenario.clone(), trials.signature.kind() == CheckKind::Recovery);
+    let simpler: [&dyn Fn(&mut HostScenario); 4] = [
+        &|it| it.ends_calmly = false,
+        &|it| it.absence = Absence::CutOff,
+        &|it| it.bare_majority = false,
+        // A shrunk scenario may have no second leader, which would excuse a bare majority that does not serve.
+        &|it| it.has_failover |= it.bare_majority && is_of_recovery,
     ];
     for change in simpler {
         let mut changed = plain.clone();

@@ -5,6 +5,7 @@ use partita_protocols::{Role, Status};
 use super::clock::Clock;
 use super::{Host, Unsynced};
 use crate::event::NodeEvent;
+use crate::event_queue::Time;
 
 pub(crate) struct Node<H: Host> {
     /// What its host keeps of it.
@@ -20,6 +21,8 @@ pub(crate) struct Node<H: Host> {
     pub(crate) status: Option<Status>,
     /// Whether it has given a status or sent a message since its start.
     pub(crate) has_shown_life: bool,
+    /// When it last sent a message.
+    pub(crate) sent_at: Time,
     /// The fault that waits for its next sync.
     pub(crate) at_sync: Option<Unsynced>,
     pub(crate) has_slow_disk: bool,
@@ -44,6 +47,7 @@ impl<H: Host> Node<H> {
             clock,
             status: None,
             has_shown_life: false,
+            sent_at: 0,
             at_sync: None,
             has_slow_disk: false,
             stuck_syncs: None,

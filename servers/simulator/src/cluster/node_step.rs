@@ -141,6 +141,9 @@ impl<H: Host> Cluster<H> {
         describe: impl FnOnce(&H::Message) -> String,
     ) {
         self.messages += 1;
+        if let Some(node) = self.nodes.get_mut(&from) {
+            node.sent_at = self.now;
+        }
         let number = self.messages;
         self.recorder.note(self.now, Some(from), || EventKind::Sent {
             message: number,

@@ -262,7 +262,13 @@ impl Recovery {
     }
 
     fn unserved<H: Host>(&self, lacking: &str, cluster: &Cluster<H>) -> Violation {
-        let leaders = Vec::from_iter(self.leaders(cluster).map(|it| it.0.to_string()));
+        // A node that waits for its stuck disk keeps its last status, but leads nobody.
+        let is_heard = |(id, _): &(NodeId, u64)| {
+            let node = &cluster.nodes[id];
+            node.stuck_syncs.is_none() || node.sent_at > self.since.midpoint(cluster.now)
+        };
+        let heard = || self.leaders(cluster).filter(is_heard);
+        let leaders = Vec::from_iter(heard().map(|it| it.0.to_string()));
         let leads = match &leaders[..] {
             [] if self.stage == Stage::BareMajority => "none of them leads".to_owned(),
             [] => "no node leads".to_owned(),
@@ -291,7 +297,7 @@ impl Recovery {
             "{lacking} succeeded in {}, and {leads}{absence}",
             self.limit_in_words()
         );
-        match self.leaders(cluster).max_by_key(|it| it.1) {
+        match heard().max_by_key(|it| it.1) {
             Some((leader, _)) => Violation::new(Violation::PROGRESS, Some(leader), what),
             None => Violation::new(Violation::LEADERSHIP, None, what),
         }
