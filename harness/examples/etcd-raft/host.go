@@ -51,6 +51,8 @@ func startGuest(life *host.Life) host.Node {
 	g.node.start(config, founders)
 	go func() {
 		g.node.run()
+		// The end of a process loses nothing that it has written.
+		g.node.withStorage(disk.sync)
 		life.Exit()
 		close(g.stopped)
 	}()

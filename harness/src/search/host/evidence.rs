@@ -209,7 +209,7 @@ pub(super) fn of_run(
         Some(violation) => with_ending(evidence, violation, run, scenario),
         None => evidence,
     };
-    add_assertions(&mut evidence, run);
+    evidence = with_assertions(evidence, run);
     evidence.exits.crashes = unasked_exits(run).into_iter().chain(crash).collect();
     evidence.results.not_exercised.extend(run.sole_leader.map(|it| {
         format!("no node but {it} has ever tried to lead, so no failover was tested. If the leader is never replaced, write fixed_leader = true under [status]")
@@ -288,44 +288,47 @@ fn with_ending(
         | Violation::CALM_LEADER
         | Violation::LEARNER_HANDOVER
         | Violation::HANDOVER => {
-            add_broken_invariant(&mut evidence, run, (violation.property, violation.node), what);
+            evidence = with_broken_invariant(evidence, run, (violation.property, violation.node), what);
         }
         property => {
             (evidence.load.ended, *recovery) = (EndReason::Violation, Recovery::unfinished(None));
             if [Violation::BOUNDED_TRAFFIC, Violation::STOP_ENDS].contains(&property) {
-                add_broken_invariant(&mut evidence, run, (property, violation.node), what);
+                evidence = with_broken_invariant(evidence, run, (property, violation.node), what);
             }
         }
     }
     evidence
 }
 
-fn add_broken_invariant(
-    evidence: &mut Evidence,
+fn with_broken_invariant(
+    mut evidence: Evidence,
     run: &HostRun,
     (name, node): (&str, Option<NodeId>),
     what: String,
-) {
+) -> Evidence {
     let nodes = node.map_or(evidence.run.nodes.clone(), |it| vec![it.to_string()]);
     let site = Site::new(Some(run.recorded.report.virtual_us * 1_000), &nodes);
     evidence.watched.broken_invariant = Some((name.into(), site));
     evidence.watched.invariants = Some(CheckOutcome::Invalid(what));
+    evidence
 }
 
 /// The host has computed without end in the last batch of this run. Its `stack` may be empty.
-pub(super) fn add_loop(evidence: &mut Evidence, run: &HostRun, stack: &str) {
+pub(super) fn with_loop(evidence: Evidence, run: &HostRun, stack: &str) -> Evidence {
     let at = clock(run.recorded.report.virtual_us * 1_000, 3);
     let stack = (!stack.is_empty()).then(|| format!(". It was here:\n{stack}"));
     let what = format!(
         "at {at} the host began a batch, and was still computing after more than 10 s of real time{}",
         stack.unwrap_or_default()
     );
-    add_broken_invariant(evidence, run, (NO_ENDLESS_LOOP, None), what);
+    with_broken_invariant(evidence, run, (NO_ENDLESS_LOOP, None), what)
 }
 
-fn add_assertions(evidence: &mut Evidence, run: &HostRun) {
+fn with_assertions(mut evidence: Evidence, run: &HostRun) -> Evidence {
     let (watched, failed) = (&mut evidence.watched, &run.failed_assertions);
-    let Some(first) = failed.first() else { return };
+    let Some(first) = failed.first() else {
+        return evidence;
+    };
     let told = Vec::from_iter(
         failed
             .iter()
@@ -339,4 +342,5 @@ fn add_assertions(evidence: &mut Evidence, run: &HostRun) {
     watched.assertion_failed = Some(first.time_us * 1_000);
     let site = |it: &FailedAssertion| Site::new(Some(it.time_us * 1_000), [&it.node.to_string()]);
     watched.failed_assertions = failed.iter().map(|it| (it.name.clone(), site(it))).collect();
+    evidence
 }

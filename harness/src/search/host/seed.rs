@@ -201,9 +201,9 @@ impl<'a> Runner<'a> {
             ..scenario.clone()
         };
         let (mut evidence, record) = evidence::of_run(hosted, (&scenario, model), &run, crash);
-        looped
-            .iter()
-            .for_each(|stack| evidence::add_loop(&mut evidence, &run, stack));
+        if let Some(stack) = &looped {
+            evidence = evidence::with_loop(evidence, &run, stack);
+        }
         let operations = evidence::operations(&run, model);
         let history = History::from_events(run_directory::events(&operations, &run.faults))?;
         let trace = (hosted.host.writes_trace || !run.trace.is_empty())

@@ -3,7 +3,7 @@
 
 use partita_protocols::NodeId;
 
-use super::{HostPromises, Simulation};
+use super::Simulation;
 use crate::cluster::{Cluster, Host, number};
 use crate::event_queue::{MILLISECOND, Time};
 use crate::run_result::Violation;
@@ -17,6 +17,21 @@ const ELECTIONS_UNTIL_CALM: Time = 6;
 const ELECTIONS_FOR_EFFECT: Time = 4;
 /// A handover may lose a race with a timeout, so it is asked for so often.
 const HANDOVER_TRIES: u32 = 3;
+
+/// What only some libraries promise.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct HostPromises {
+    /// See [`Violation::CALLS_RETURN`].
+    pub calls_return: bool,
+    /// See [`Violation::CALLS_RETURN_AT_STOP`].
+    pub calls_return_at_stop: bool,
+    /// See [`Violation::CALM_LEADER`].
+    pub calm_leader: bool,
+    /// See [`Violation::HANDOVER`].
+    pub handover: bool,
+    /// An append that comes twice is applied once.
+    pub applies_once: bool,
+}
 
 /// A node and its term.
 type Leader = (NodeId, u64);

@@ -15,10 +15,11 @@ mod request_delivery;
 use partita_protocols::NodeId;
 
 use self::calm::Calm;
+pub use self::calm::HostPromises;
 use self::clients::Clients;
 use self::fault_log::FaultLog;
 pub use self::fault_log::{FaultRecord, Phase};
-pub use self::of_host::{HostPromises, HostRun, HostSettings, simulate_host};
+pub use self::of_host::{HostRun, HostSettings, simulate_host};
 pub(crate) use self::of_protocol::simulate_with_faults;
 pub use self::of_protocol::{simulate, simulate_with};
 use self::operator::Operator;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use partita_protocols::NodeId;
 use rand::RngExt;
 
-use super::calm::Calm;
+use super::calm::{Calm, HostPromises};
 use super::fault_log::FaultLog;
 use super::promises::Promises;
 use super::recovery::Recovery;
@@ -49,21 +49,6 @@ pub struct HostSettings<'a> {
     pub max_outage_ms: Option<u64>,
     /// How long each step of the recovery may take, in simulated milliseconds.
     pub recovery_limit_ms: u64,
-}
-
-/// What only some libraries promise.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct HostPromises {
-    /// See [`Violation::CALLS_RETURN`](crate::Violation::CALLS_RETURN).
-    pub calls_return: bool,
-    /// See [`Violation::CALLS_RETURN_AT_STOP`](crate::Violation::CALLS_RETURN_AT_STOP).
-    pub calls_return_at_stop: bool,
-    /// See [`Violation::CALM_LEADER`](crate::Violation::CALM_LEADER).
-    pub calm_leader: bool,
-    /// See [`Violation::HANDOVER`](crate::Violation::HANDOVER).
-    pub handover: bool,
-    /// An append that comes twice is applied once.
-    pub applies_once: bool,
 }
 
 impl HostSettings<'_> {
