@@ -43,7 +43,7 @@ pub(crate) struct Judged {
     pub(crate) scenario: Scenario,
     /// Whether its seed drew them, and it was not a stored scenario.
     pub(super) is_drawn: bool,
-    /// Whether it has ended in an endless loop. That takes too long to be repeated.
+    /// Whether it has ended in an endless loop. That takes too long to be shrunk.
     pub(super) has_looped: bool,
     pub(crate) run: HostRun,
     pub(super) operations: Vec<OpEvent>,

@@ -159,7 +159,7 @@ impl HostSearch<'_> {
         let signature = &case.signature.clone();
         let with_case = |judged: Judged| Some((judged.case(self.hosted, signature)?, Arc::new(judged)));
         // A host that has hung is not asked to do so again.
-        if first.error.is_some() || first.has_looped {
+        if first.error.is_some() {
             return (case, first);
         }
         let again = runner.replay(&first.scenario, true).ok();
@@ -167,7 +167,7 @@ impl HostSearch<'_> {
             let shrank = Shrank::NotRepeated;
             return (Case { shrank, ..case }, first);
         };
-        if is_over() {
+        if is_over() || first.has_looped {
             return whole;
         }
         let trials = Trials::new(self.hosted, signature, is_over);
