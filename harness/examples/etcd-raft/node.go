@@ -75,7 +75,8 @@ func newNode(life context.Context, options *options, storage *storage, outside s
 func (n *node) resume(state *raftpb.Snapshot) {
 	if snapshotIndex := n.snapshotIndex; state.GetMetadata().GetIndex() > snapshotIndex {
 		n.restore(state)
-		n.storage.members, n.snapshotIndex = n.members, snapshotIndex
+		// The snapshot may lack a member of this state.
+		n.storage.members, n.snapshotIndex, n.hasNewMember = n.members, snapshotIndex, true
 	}
 }
 
