@@ -42,11 +42,11 @@ impl Sample {
 #[test]
 fn actions_and_failure_points_are_drawn_shrunk_and_ruled_out_by_their_names() {
     let Some(sample) = Sample::new() else { return };
-    sample.declare("actions = ['poke', 'idle']\nfailure_points = ['jam']");
+    sample.declare("actions = ['poke', 'idle']\nfailure_points = ['jam', 'remote']");
     sample.at_request(&[
         "if call == 'act' and arguments[0] == 'idle': return self.io.answer(request, 'ok')",
         ACTS,
-        "self.io.always(not (hasattr(self, 'acted') and 'jam' in self.io.armed), 'no poked node jams')",
+        "self.io.always(not (self.io.fails('jam') and hasattr(self, 'acted')), 'no poked node jams')",
     ]);
     let case = sample.first_case();
     assert_eq!(case["symptom"], "assertions, no poked node jams");
@@ -65,7 +65,12 @@ fn actions_and_failure_points_are_drawn_shrunk_and_ruled_out_by_their_names() {
         "[variables]",
         "[run]\nwithout_faults = ['poke']\n[variables]",
     );
-    let faults = &sample.simulate(0, "--seeds 12")["faults"];
+    let passed = sample.simulate(0, "--seeds 30");
+    let (faults, gaps) = (&passed["faults"], passed["not_tested"].to_string());
+    assert!(
+        gaps.contains("\"`remote`, which no node has reached") && !gaps.contains("jam"),
+        "{gaps}"
+    );
     assert!(
         faults["poke"].is_null() && faults["idle"].is_u64() && faults["jam"].is_u64(),
         "{faults}"
@@ -103,6 +108,7 @@ fn a_fixed_leader_must_serve_without_a_follower_unless_it_needs_all_nodes() {
     sample.declare("needs_all_nodes = true");
     let found = sample.exits(0, "simulate toy/toy.toml --seeds 3 --nodes 3");
     assert_says(&found, "nothing was violated");
+    assert_says(&found, "service while a node is away");
 }
 
 #[test]
@@ -151,8 +157,11 @@ fn a_stop_must_end_and_may_promise_to_answer_first() {
 #[test]
 fn a_call_must_return_if_that_is_promised() {
     let Some(sample) = Sample::new() else { return };
-    sample.declare("promises = ['calls-return']");
-    sample.simulate(0, "--seeds 6");
+    sample.declare("promises = ['calls-return', 'calls-return-at-stop']");
+    assert_says(
+        &sample.simulate(0, "--seeds 6")["not_tested"].to_string(),
+        "`calls-return-at-stop`, since the host does not list `stop`",
+    );
     sample.at_request(&["if request == 7: return"]);
     let (symptom, story) = sample.first_sight();
     assert!(
@@ -199,6 +208,38 @@ fn an_append_comes_twice_only_if_it_is_promised_to_apply_once() {
         "list(dict.fromkeys(value for key, value in self.log if key == arguments[0]))",
     );
     assert!(sample.simulate(0, "--seeds 12")["faults"]["repeat-request"].is_u64());
+}
+
+/// The page cache of a node is the disk with the negative of its number.
+#[test]
+fn what_a_node_reads_back_after_a_kill_is_lost_at_a_power_cut_unless_it_syncs_first() {
+    let Some(sample) = Sample::new() else { return };
+    sample.lists("'kill'");
+    let cache = "own = [it for it, write in self.run.writes.items() if write[0] == number]
+            cached = self.run.disks.pop(-number, []) + [it for write in own for it in self.run.writes.pop(write)[1]]
+            self.run.disks[-number] = cached if command == 'kill' else []
+            del self.nodes[number]";
+    let sync = "setdefault(number, []).extend(self.run.disks.pop(-number, []) + records)";
+    let read = "self.run.disks.get(self.number, []) + self.run.disks.get(-self.number, [])";
+    for (old, new) in [
+        ("command == \"crash\"", "command in ('crash', 'kill')"),
+        ("del self.nodes[number]", cache),
+        ("setdefault(number, []).extend(records)", sync),
+        ("self.run.disks.get(self.number, [])", read),
+    ] {
+        sample.edit("host.py", old, new);
+    }
+    let case = sample.first_case();
+    let story = case.to_string();
+    assert!(story.contains("kill") && story.contains("power-cut"), "{case}");
+
+    let start = "            io = Io(self.run, number)";
+    let sync = format!(
+        "            self.run.disks.{}\n{start}",
+        sync.replace(" + records", "")
+    );
+    sample.edit("host.py", start, &sync);
+    sample.simulate(0, "--seeds 30 --nodes 3");
 }
 
 #[test]

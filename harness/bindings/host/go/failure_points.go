@@ -24,6 +24,18 @@ const (
 
 // Fails tells whether this failure point of the definition is armed at the node.
 func (l *Life) Fails(point string) bool {
+	isArmed := l.isArmed(point)
+	if isArmed {
+		l.reach(point)
+	}
+	return isArmed
+}
+
+func (l *Life) reach(point string) {
+	l.run.output.begin("reached").number(l.Number).text(point).end()
+}
+
+func (l *Life) isArmed(point string) bool {
 	armed := l.armed.Load()
 	return armed != nil && slices.Contains(*armed, point) && !l.silenced.Load()
 }
@@ -42,7 +54,7 @@ func (l *Life) arm(point string, isArmed bool) {
 // mayStall draws from the seed, the place and how often the node has come there. A cache that only the first run of a process fills
 // takes further locks, which must not shift any other draw.
 func (l *Life) mayStall() {
-	if !l.Fails(Stall) {
+	if !l.isArmed(Stall) {
 		return
 	}
 	var calls stack
@@ -55,6 +67,7 @@ func (l *Life) mayStall() {
 	var source rand.PCG
 	source.Seed(l.Seed+place, l.visits[place]<<8+uint64(l.Number))
 	if draw := source.Uint64(); draw%stallOneIn == 0 {
+		l.reach(Stall)
 		longest := l.run.scaled(time.Duration(stallElectionsMax*l.Election) * Tick)
 		time.Sleep(longest >> (draw >> 32 % stallHalvings))
 	}

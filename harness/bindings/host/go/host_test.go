@@ -135,6 +135,7 @@ func TestANodeLearnsOfActionsChangesFailurePointsAndKills(t *testing.T) {
 		> act 1 2 jam 2
 		> change 1 3 voter 4 remove 2
 		> flush
+		< reached 1 jam
 		< assertion 1 nothing fails
 		< answer 1 fail {act jam []  0 2} after a kill: false
 		< answer 2 fail {act jam []  0 2} after a kill: true
@@ -148,7 +149,7 @@ func TestAGoroutineStallsAtALockOnlyAtAnArmedNodeAndWithoutALockOfItsOwn(t *test
 	commands := "begin {\"election\":5}\nstart 1\nstart 2\narm 1 stall\nread 1 1 lock\nread 1 2 nested\nread 2 3 lock\nflush\ntime 60000000\nflush\n"
 	effects, complaint := feed(editedToy, commands)
 	before, after, _ := strings.Cut(effects, "done\n")
-	if !strings.HasPrefix(before, "answer 2 ok []\nanswer 3 ok []\n") || after != "answer 1 ok []\ndone\n" {
+	if !strings.HasPrefix(before, "reached 1 stall\nanswer 2 ok []\nanswer 3 ok []\n") || !strings.HasSuffix(after, "answer 1 ok []\ndone\n") {
 		t.Errorf("the host wrote\n%s%s", effects, complaint)
 	}
 }

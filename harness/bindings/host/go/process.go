@@ -45,6 +45,7 @@ func (p program) main() {
 	var live, liveAtFirst uint64
 	for begin, more := readCommand(input); more; {
 		begin, more = p.runInBubble(begin, input, output)
+		saveCoverage()
 		if !more || memoryInUse() < live+collectAfter {
 			continue
 		}
@@ -55,6 +56,14 @@ func (p program) main() {
 		if live > liveAtFirst+restartAfter && handedOver.Len() == 0 {
 			restart(begin, input)
 		}
+	}
+}
+
+// saveCoverage keeps the counts of a run from being lost with a later crash or restart. It fails unless the program was built with
+// -cover -covermode=atomic.
+func saveCoverage() {
+	if directory := os.Getenv("GOCOVERDIR"); directory != "" && coverage.WriteCountersDir(directory) == nil {
+		check(coverage.ClearCounters())
 	}
 }
 
@@ -69,8 +78,6 @@ func restart(begin command, input *bufio.Reader) {
 	buffered, err := input.Peek(input.Buffered())
 	check(err)
 	check(os.Setenv(unreadVariable, "begin "+begin.rest+"\n"+string(buffered)))
-	// Only a program that was built with -cover has counters, which the new process would lack.
-	_ = coverage.WriteCountersDir(os.Getenv("GOCOVERDIR"))
 	program, err := os.Executable()
 	check(err)
 	check(syscall.Exec(program, os.Args, os.Environ()))

@@ -45,6 +45,8 @@ pub(super) struct Reached {
     requests: BTreeMap<String, (u64, u64)>,
     /// The promises about a calm cluster that no seed has tested yet.
     untested_promises: Vec<&'static str>,
+    /// The failure points to which no node has come yet while they were armed.
+    unreached_points: Vec<String>,
     /// The seeds in which the nodes went on writing while no request came.
     restless: u64,
 }
@@ -61,6 +63,15 @@ impl Reached {
         // Such a host is killed too, but then keeps all that it has written.
         let of_cache = (lacking.clone().any(|it| it == "kill"))
             .then(|| "a power cut that takes what a killed process had not synced, since the host does not list `kill`".into());
+        let promises = hosted.promises();
+        let of_stops = (promises.calls_return_at_stop && lacking.clone().any(|it| it == "stop")).then(|| {
+            format!(
+                "`{}`, since the host does not list `stop`",
+                Violation::CALLS_RETURN_AT_STOP
+            )
+        });
+        let of_majority = (host.needs_all_nodes)
+            .then(|| "service while a node is away, since [host] has `needs_all_nodes`".into());
         let of_commands = listed(lacking.filter(|it| *it != "kill"))
             .map(|it| format!("{it}, which the host does not list among its commands"));
         let of_processes = host
@@ -89,12 +100,13 @@ impl Reached {
             "{}, which Partita checks only on processes",
             of_processes.join(" and ")
         );
-        let promises = hosted.promises();
-        let is_allowed = |family| !is_ruled_out(&host.without_faults, family);
+        let is_allowed = |family: &str| !is_ruled_out(&host.without_faults, family);
         Ok(Reached {
             known_gaps: (of_commands
                 .into_iter()
                 .chain(of_cache)
+                .chain(of_stops)
+                .chain(of_majority)
                 .chain(of_liveness.map(str::to_owned))
                 .chain([of_processes]))
             .collect(),
@@ -105,6 +117,7 @@ impl Reached {
             .into_iter()
             .filter_map(|it| it.0.then_some(it.1))
             .collect(),
+            unreached_points: Vec::from_iter(host.failure_points.iter().filter(|it| is_allowed(it)).cloned()),
             needs_failover: !host.has_fixed_leader,
             needs_writes: is_allowed("kill"),
             ignores_crashes: is_allowed("power-cut") && runner.ignores_crashes()?,
@@ -122,6 +135,8 @@ impl Reached {
         let leads = |seen| matches!(seen, Seen::Status(status) if status.role == Role::Leader);
         let leaders = BTreeSet::from_iter(run.nodes.iter().filter(|it| leads(it.seen)).map(|it| it.node));
         self.has_failover |= leaders.len() > 1;
+        self.unreached_points
+            .retain(|it| !run.reached_points.contains(it));
         if !judged.is_drawn {
             return;
         }
@@ -203,6 +218,10 @@ impl Reached {
             .cloned()
             .chain(refused)
             .chain(failover)
+            .chain(
+                listed(self.unreached_points.iter().map(String::as_str))
+                    .map(|it| format!("{it}, which no node has reached while it was armed")),
+            )
             .chain(
                 listed(self.untested_promises.iter().copied())
                     .map(|it| format!("{it}, since no seed came to a calm end that allowed it")),

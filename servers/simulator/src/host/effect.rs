@@ -37,6 +37,8 @@ pub(super) enum Effect<'a> {
     Panic(NodeId),
     /// The assertion with this name has failed.
     Assertion(NodeId, &'a str),
+    /// A node has come to the armed failure point with this name.
+    Reached(&'a str),
     /// An event of the trace.
     Event,
     Done,
@@ -68,6 +70,10 @@ impl<'a> Words<'a> {
         node(self.word())
     }
 
+    fn name(&self) -> Option<&'a str> {
+        Some(self.0).filter(|it| !it.is_empty())
+    }
+
     fn nodes(&mut self) -> Option<Vec<NodeId>> {
         match self.word() {
             "-" => Some(Vec::new()),
@@ -95,6 +101,7 @@ impl<'a> Effect<'a> {
             "answer" => "`answer REQUEST ok|fail|info ...`",
             "status" => "`status NODE leader|candidate|follower TERM POSITION VOTERS LEARNERS`",
             "assertion" => "`assertion NODE NAME`",
+            "reached" => "`reached NODE NAME`",
             "exit" | "log" | "panic" => "a node from 1 to 9 as its second word",
             _ => "an effect; print all else to the standard error",
         })
@@ -139,7 +146,8 @@ impl<'a> Effect<'a> {
             "exit" => Effect::Exit(words.node()?),
             "log" => Effect::Log(words.node()?, words.0),
             "panic" => Effect::Panic(words.node()?),
-            "assertion" => Effect::Assertion(words.node()?, Some(words.0).filter(|it| !it.is_empty())?),
+            "assertion" => Effect::Assertion(words.node()?, words.name()?),
+            "reached" => Effect::Reached(words.node().and(words.name())?),
             "done" => Effect::Done,
             _ => return None,
         })

@@ -6,7 +6,7 @@
 mod effects;
 mod sent;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt::Write as _;
 
 use partita_protocols::store::{self, Operation, Value};
@@ -110,6 +110,7 @@ pub(crate) struct Piped<'a> {
     /// The first node that has stopped cleanly without answering a request.
     pub(crate) unanswered_at_stop: Option<Violation>,
     pub(crate) failed_assertions: Vec<FailedAssertion>,
+    pub(crate) reached_points: BTreeSet<String>,
     pub(crate) trace: String,
     traced_at: Option<Time>,
     pub(crate) panicked: Option<NodeId>,
@@ -161,6 +162,7 @@ impl<'a> Piped<'a> {
             flushed_at: [0; 2],
             unanswered_at_stop: None,
             failed_assertions: Vec::new(),
+            reached_points: BTreeSet::new(),
             trace: String::new(),
             traced_at: None,
             panicked: None,

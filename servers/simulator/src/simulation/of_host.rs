@@ -1,6 +1,6 @@
 //! Simulates the nodes of a user's host. The run only records, and the caller judges its calls and its trace.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use partita_protocols::NodeId;
 use rand::RngExt;
@@ -93,6 +93,8 @@ pub struct HostRun {
     pub writes_at_rest: u64,
     /// The first failure of each assertion.
     pub failed_assertions: Vec<FailedAssertion>,
+    /// The failure points to which a node has come while they were armed.
+    pub reached_points: BTreeSet<String>,
     /// The promises about a calm cluster that it has tested, by the names of their violations.
     pub tested_promises: Vec<&'static str>,
     /// The bare majority with which the recovery has begun; empty if it had none.
@@ -214,6 +216,7 @@ pub fn simulate_host(
         writes,
         writes_at_rest,
         failed_assertions: host.failed_assertions,
+        reached_points: host.reached_points,
         tested_promises,
         majority,
         returned_us,

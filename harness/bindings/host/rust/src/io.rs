@@ -53,6 +53,7 @@ pub(crate) enum Effect {
     Trace(String),
     Log(String),
     Assertion(String),
+    Reached(String),
     Exit,
 }
 
@@ -213,7 +214,11 @@ impl Io {
 
     /// Whether the simulator has armed this one of the `failure_points` of the definition.
     pub fn fails(&self, point: &str) -> bool {
-        self.0.world.is_armed(point)
+        let is_armed = self.0.world.is_armed(point);
+        if is_armed {
+            self.0.world.carry_out(Effect::Reached(point.to_owned()));
+        }
+        is_armed
     }
 
     /// An assertion. If it does not hold, a simulation has a finding and goes on, and a real server panics.

@@ -96,6 +96,11 @@ impl Cluster<Piped<'_>> {
                     });
                 }
             }
+            Effect::Reached(name) => {
+                let mut declared = self.host.declared.failure_points.iter();
+                let point = declared.find(|it| *it == name);
+                (self.host.reached_points).insert(point.ok_or("a failure point of the definition")?.clone());
+            }
             Effect::Event => {
                 let host = &mut self.host;
                 if host.traced_at.replace(self.now) != Some(self.now) {

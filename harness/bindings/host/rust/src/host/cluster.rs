@@ -203,6 +203,7 @@ impl<N: Node> Cluster<N> {
                 Effect::Trace(line) => writeln!(output, "{line}")?,
                 Effect::Log(text) => write_log(number, &text, output)?,
                 Effect::Assertion(name) => writeln!(output, "assertion {number} {name}")?,
+                Effect::Reached(point) => writeln!(output, "reached {number} {point}")?,
                 Effect::Exit => {
                     process.has_exited = true;
                     writeln!(output, "exit {number}")?;

@@ -140,7 +140,7 @@ fn actions_and_changes_wait_for_a_write_and_a_failure_point_is_armed_at_one_node
         effects(
             "arm 1 jam; append 2 1 assert:jam 0; append 1 2 assert:jam 0; disarm 1 jam; append 1 3 assert:jam 0"
         ),
-        "assertion 1 nothing fails"
+        "reached 1 jam; assertion 1 nothing fails"
     );
 }
 

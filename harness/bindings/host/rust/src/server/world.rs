@@ -82,6 +82,7 @@ impl World for RealWorld {
             // With a single write, a kill can't cut off the digits of a term.
             Effect::Log(text) => drop(std::io::stderr().write_all((text + "\n").as_bytes())),
             Effect::Assertion(name) => panic!("assertion failed: {name}"),
+            Effect::Reached(_) => {}
             Effect::Exit => std::process::exit(0),
         }
     }
