@@ -49,6 +49,9 @@ func decoded[Change proto.Message](entry *raftpb.Entry, change Change) Change {
 
 func (n *node) applyChange(entry *raftpb.Entry, change raftpb.ConfChangeI) {
 	before := len(n.allMembers())
+	// Only the changes that StartNode writes are of the older type, and have no context.
+	isFounding := entry.GetType() == raftpb.EntryConfChange && len(change.AsV2().GetContext()) == 0
+	change = change.AsV2()
 	// A forwarded proposal can come late, when it no longer fits the members. The README says to cancel it so.
 	if steps := change.AsV2().GetChanges(); n.objection(steps...) != nil {
 		for _, step := range steps {
@@ -56,8 +59,7 @@ func (n *node) applyChange(entry *raftpb.Entry, change raftpb.ConfChangeI) {
 		}
 	}
 	n.members = n.tracer.ApplyConfChange(n.raft, entry, change)
-	// Only StartNode writes the older type of change.
-	n.hasNewMember = n.hasNewMember || len(n.allMembers()) > before && entry.GetType() == raftpb.EntryConfChangeV2
+	n.hasNewMember = n.hasNewMember || len(n.allMembers()) > before && !isFounding
 	for _, step := range change.AsV2().GetChanges() {
 		if step.GetType() == raftpb.ConfChangeRemoveNode && step.GetNodeId() != raft.None {
 			n.state.Retired = append(n.state.Retired, step.GetNodeId())

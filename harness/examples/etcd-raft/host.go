@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"flag"
+	"log"
 	"math/rand/v2"
 	"strconv"
 	"strings"
@@ -43,10 +44,9 @@ func startGuest(life *host.Life) host.Node {
 	disk := openGuestDisk(life)
 	storage := openStorage(disk, &options, uint64(life.Number), founders)
 	config := options.config(life.Election, life.Heartbeat)
-	config.Logger = newGuestLogger(life)
 
 	g := &guest{life: life, disk: disk, stopped: make(chan struct{})}
-	g.node = newNode(context.Background(), &options, storage, g)
+	g.node = newNode(context.Background(), &options, storage, g, newLogger(log.New(life.LogWriter(), "", 0), life.Logs))
 	g.node.resume(disk.durable.state)
 	g.node.start(config, founders)
 	go func() {
@@ -138,6 +138,10 @@ func (g *guest) mayStall() {
 	if rand.IntN(stallOneIn) == 0 {
 		g.life.Hold()
 	}
+}
+
+func (g *guest) fails(point string) bool {
+	return g.life.Fails(point)
 }
 
 func (g *guest) always(holds bool, name string) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/confchange"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
@@ -21,7 +22,7 @@ func (n *node) changeMembers(ctx context.Context, action string, id uint64) erro
 	if err != nil {
 		return err
 	}
-	var change *raftpb.ConfChangeV2
+	var change raftpb.ConfChangeI
 	n.locked(func() { change, err = n.changeFor(action, id) })
 	if change != nil {
 		err = n.raft.ProposeConfChange(ctx, change)
@@ -57,7 +58,7 @@ func (n *node) stopIfRemoved() {
 }
 
 // changeFor returns nil if nothing is left to change.
-func (n *node) changeFor(action string, id uint64) (*raftpb.ConfChangeV2, error) {
+func (n *node) changeFor(action string, id uint64) (raftpb.ConfChangeI, error) {
 	if n.hasChanged(action, id) {
 		return nil, nil
 	}
@@ -70,6 +71,8 @@ func (n *node) changeFor(action string, id uint64) (*raftpb.ConfChangeV2, error)
 	}
 	if n.joint {
 		change.Transition = raftpb.ConfChangeTransitionJointImplicit.Enum()
+	} else if n.oldChanges {
+		return &raftpb.ConfChange{Type: changeTypes[action].Enum(), NodeId: &id, Context: []byte(action)}, nil
 	}
 	return change, nil
 }
@@ -98,6 +101,7 @@ func (n *node) changeSeveral(ctx context.Context, steps []*raftpb.ConfChangeSing
 	if n.raft.Status().RaftState != raft.StateLeader || !n.leaderLeaves && slices.ContainsFunc(steps, isOwn) {
 		return fmt.Errorf("%w: this node does not lead, or must hand over first", errRefused)
 	}
+	n.logger.Infof("proposing %s", confchange.Describe(steps...))
 	return n.raft.ProposeConfChange(ctx, &raftpb.ConfChangeV2{Changes: steps})
 }
 

@@ -17,6 +17,7 @@ type surroundings interface {
 	transmit(*raftpb.Message)
 	// mayStall marks a place at which a real thread can be held up for any time.
 	mayStall()
+	fails(point string) bool
 	always(holds bool, name string)
 	// keepState makes the state durable, apart from the log.
 	keepState(*raftpb.Snapshot)
@@ -25,9 +26,11 @@ type surroundings interface {
 // node drives the library's Node, as its README shows.
 type node struct {
 	*options
-	raft    raft.Node
+	raft raft.Node
+	// This is the same node, if it is a RawNode.
+	raw     *rawNode
 	tracer  *rafttrace.Tracer
-	logger  raft.Logger
+	logger  *logger
 	outside surroundings
 	// This ends when the node stops.
 	life context.Context
@@ -60,9 +63,9 @@ type node struct {
 }
 
 // newNode returns a node that is not started yet.
-func newNode(life context.Context, options *options, storage *storage, outside surroundings) *node {
+func newNode(life context.Context, options *options, storage *storage, outside surroundings, logger *logger) *node {
 	n := &node{
-		options: options, storage: storage, outside: outside, term: storage.hardState().GetTerm(),
+		options: options, storage: storage, outside: outside, logger: logger, term: storage.hardState().GetTerm(),
 		ticks: make(chan struct{}, 1), inbox: make(chan *raftpb.Message), applies: make(chan func(), 256), storing: make(chan struct{}, 1),
 		membersChanged: make(chan struct{}), proposals: map[uint64]chan string{},
 	}
@@ -88,12 +91,16 @@ func (n *node) start(config *raft.Config, founders []uint64) {
 			peers = append(peers, raft.Peer{ID: id})
 		}
 	}
-	config.ID, config.Storage, config.Applied = n.storage.id, n.storage, n.applied
-	n.logger, n.ticksUntilExit = config.Logger, 2*config.ElectionTick
+	config.ID, config.Storage, config.Applied = n.storage.id, lazySnapshots{n.storage, n.outside}, n.applied
+	config.Logger, n.ticksUntilExit = n.logger, 2*config.ElectionTick
 	n.tracer = rafttrace.Start(config, peers...)
-	if len(peers) > 0 {
+	switch {
+	case n.driver == "raw":
+		n.raw = startRaw(config, peers)
+		n.raft = n.raw
+	case len(peers) > 0:
 		n.raft = raft.StartNode(config, peers)
-	} else {
+	default:
 		n.raft = raft.RestartNode(config)
 	}
 }
@@ -105,6 +112,16 @@ func (n *node) run() {
 	if n.writes == "async" {
 		handle, applies = n.startThreads(), nil
 	}
+	take := func(ready raft.Ready) {
+		n.logReady(ready)
+		n.noteRole(ready)
+		n.confirmReads(ready.ReadStates)
+		handle(ready)
+	}
+	var changed chan struct{}
+	if n.raw != nil {
+		changed = n.raw.changed
+	}
 	for n.life.Err() == nil {
 		select {
 		case <-n.ticks:
@@ -113,9 +130,11 @@ func (n *node) run() {
 				n.stopIfRemoved()
 			}
 		case ready := <-n.raft.Ready():
-			n.noteRole(ready)
-			n.confirmReads(ready.ReadStates)
-			handle(ready)
+			take(ready)
+		case <-changed:
+			if ready, isThere := n.raw.takeReady(); isThere {
+				take(ready)
+			}
 		case message := <-n.inbox:
 			n.stepInTurn(message)
 		case task := <-applies:

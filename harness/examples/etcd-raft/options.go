@@ -9,6 +9,8 @@ import (
 // options has a flag for each variable of cluster.toml, which says what they mean.
 type options struct {
 	founding, reads, writes      string
+	driver                       string
+	oldChanges                   bool
 	overlap, forward, joint      bool
 	leaderLeaves, exitRemoved    bool
 	queueSnapshots, durableState bool
@@ -24,6 +26,8 @@ func (o *options) define(flags *flag.FlagSet) {
 	flags.BoolVar(&o.overlap, "overlap", true, "")
 	flags.BoolVar(&o.forward, "forward", true, "")
 	flags.BoolVar(&o.joint, "joint", false, "")
+	flags.BoolVar(&o.oldChanges, "old-changes", false, "")
+	flags.StringVar(&o.driver, "driver", "node", "")
 	flags.BoolVar(&o.leaderLeaves, "leader-leaves", true, "")
 	flags.BoolVar(&o.exitRemoved, "exit-removed", false, "")
 	flags.BoolVar(&o.queueSnapshots, "queue-snapshots", false, "")

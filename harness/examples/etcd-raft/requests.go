@@ -74,8 +74,10 @@ func (n *node) act(ctx context.Context, action string, other uint64) error {
 		n.raft.TransferLeadership(ctx, n.raft.Status().Lead, other)
 	case "report-unreachable":
 		n.raft.ReportUnreachable(other)
-	case "describe":
-		n.logger.Infof("%s", n.raft.Status().String())
+	case "misuse":
+		n.misuse(ctx)
+	case "debug":
+		n.debug()
 	default:
 		return fmt.Errorf("%w: there is no such action", errRefused)
 	}

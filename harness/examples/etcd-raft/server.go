@@ -15,7 +15,6 @@ import (
 	"syscall"
 	"time"
 
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 )
 
@@ -59,9 +58,8 @@ func serve() {
 
 	untilSignal, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	config := options.config(electionTicks, heartbeatTicks)
-	config.Logger = &raft.DefaultLogger{Logger: log.Default()}
 	s := new(server)
-	s.node = newNode(untilSignal, &options, storage, s)
+	s.node = newNode(untilSignal, &options, storage, s, newLogger(log.Default(), true))
 	s.node.start(config, founders)
 	s.connect(addresses)
 	go func() { log.Fatal(http.ListenAndServe(*peerAddress, s.receiver())) }()
@@ -75,6 +73,8 @@ func serve() {
 }
 
 func (*server) mayStall() {}
+
+func (*server) fails(string) bool { return false }
 
 func (*server) always(holds bool, name string) {
 	if !holds {

@@ -67,6 +67,19 @@ func (s *storage) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	return state, cmp.Or(s.members, members), err
 }
 
+// lazySnapshots is the storage as the library sees it. At the failure point slow-snapshot, its snapshot is still being made.
+type lazySnapshots struct {
+	*storage
+	outside surroundings
+}
+
+func (s lazySnapshots) Snapshot() (*raftpb.Snapshot, error) {
+	if s.outside.fails("slow-snapshot") {
+		return nil, raft.ErrSnapshotTemporarilyUnavailable
+	}
+	return s.storage.Snapshot()
+}
+
 func hardStateOf(message *raftpb.Message) *raftpb.HardState {
 	return &raftpb.HardState{Term: message.Term, Vote: message.Vote, Commit: message.Commit}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"math"
 	"math/rand/v2"
 	"slices"
 
@@ -64,11 +65,31 @@ func (s *server) membersIndex() uint64 {
 	return 0
 }
 
+// refusesMisuse makes requests that no node may grant, and tells whether each has failed.
+func (s *server) refusesMisuse(other raft.ServerID) bool {
+	const newID, newAddress = "stranger", "elsewhere"
+	own := raft.ServerAddress(s.options.config.LocalID)
+	impatient := s.node.ReloadableConfig()
+	impatient.ElectionTimeout = 0
+	return !slices.Contains([]error{
+		s.node.ReloadConfig(impatient),
+		s.node.AddVoter("", newAddress, 0, queueTimeout).Error(),
+		s.node.AddNonvoter(newID, "", 0, queueTimeout).Error(),
+		s.node.RemoveServer(other, math.MaxUint64, queueTimeout).Error(),
+		// These two belong to older versions of the protocol.
+		s.node.AddPeer(newAddress).Error(),
+		s.node.RemovePeer(raft.ServerAddress(other)).Error(),
+		s.node.LeadershipTransferToServer(s.options.config.LocalID, own).Error(),
+		s.node.BootstrapCluster(raft.Configuration{}).Error(),
+		s.node.Restore(&raft.SnapshotMeta{Version: raft.SnapshotVersionMax + 1}, nil, queueTimeout),
+	}, nil)
+}
+
 // describe calls all that only looks at the node, as a monitor does.
 func (s *server) describe() {
 	observer := raft.NewObserver(make(chan raft.Observation, 1), false, nil)
 	s.node.RegisterObserver(observer)
 	defer s.node.DeregisterObserver(observer)
-	s.options.config.Logger.Debug(s.node.String(), "stats", s.node.Stats(), "leader", s.node.Leader(), "contact", s.node.LastContact(),
+	s.logger.Debug(s.node.String(), "stats", s.node.Stats(), "leader", s.node.Leader(), "contact", s.node.LastContact(),
 		"commit", s.node.CommitIndex(), "applied", s.node.AppliedIndex(), "news", len(s.node.LeaderCh()))
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"flag"
+	"math/rand/v2"
 	"strconv"
 	"strings"
 	"time"
@@ -23,6 +24,7 @@ type hostedNode struct {
 	life    *host.Life
 	server  *server
 	network *hostedNetwork
+	disk    *disk
 	stalls  bool
 	// This is closed once Stop has taken over the node's end.
 	stopping chan struct{}
@@ -33,8 +35,9 @@ func startHosted(life *host.Life) host.Node {
 	config := options.raftConfig(idOf(life.Number))
 	config.Logger = newHostedLogger(life, options.stalls)
 	node := &hostedNode{life: life, network: newHostedNetwork(life, options.inFlight), stalls: options.stalls, stopping: make(chan struct{})}
-	disk := host.Disk(life, newDisk)
-	store, snapshots := newHostedStore(life, disk, node.stallBeforeWrite), hostedSnapshots{life, disk}
+	node.disk = host.Disk(life, newDisk)
+	drive := drive{node.disk, func() bool { return failsNow(life) }, life.Write}
+	store, snapshots := newHostedStore(drive, node.stallBeforeWrite), hostedSnapshots{drive}
 	if life.Number <= life.Voters && !must(raft.HasExistingState(store, store, snapshots)) {
 		check(raft.BootstrapCluster(config, store, store, snapshots, node.network, founders(life.Voters)))
 	}
@@ -45,6 +48,11 @@ func startHosted(life *host.Life) host.Node {
 		}
 	}()
 	return node
+}
+
+// failsNow tells whether a call fails at the failure point io-errors. Some succeed, so that any call of a sequence can be the first to fail.
+func failsNow(life *host.Life) bool {
+	return life.Fails("io-errors") && rand.IntN(2) == 0
 }
 
 // optionsFrom sets each flag from the variable of its name.
@@ -88,10 +96,23 @@ func (n *hostedNode) Serve(request host.Request) host.Answer {
 	case "append":
 		return answerOf(n.server.append(request.Key, request.Value))
 	case "act":
-		return answerOf(n.server.act(request.Action, idOf(request.Other), addressOf(request.Other)))
+		return answerOf(n.act(request.Action, request.Other))
 	default:
 		return answerOf(n.server.change(request.Command, idOf(request.Other), addressOf(request.Other)))
 	}
+}
+
+func (n *hostedNode) act(action string, other int) error {
+	switch action {
+	case "restore":
+		return n.restoreBackup()
+	case "recover":
+		return n.recoverCopy()
+	case "misuse":
+		n.life.Always(n.server.refusesMisuse(idOf(other)), "a wrong request is refused")
+		return nil
+	}
+	return n.server.act(action, idOf(other), addressOf(other))
 }
 
 func answerOf(err error) host.Answer {

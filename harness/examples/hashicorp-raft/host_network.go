@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"math/rand/v2"
 	"sync"
+	"testing/iotest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -69,7 +71,12 @@ func (n *hostedNetwork) TimeoutNow(
 func (n *hostedNetwork) InstallSnapshot(
 	to raft.ServerID, _ raft.ServerAddress, request *raft.InstallSnapshotRequest, response *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
-	snapshot := bytes.NewReader(must(io.ReadAll(data)))
+	whole := must(io.ReadAll(data))
+	var snapshot io.Reader = bytes.NewReader(whole)
+	// A stream may break off, with an error or without.
+	if failsNow(n.life) {
+		snapshot = io.MultiReader(bytes.NewReader(whole[:len(whole)/2]), iotest.ErrReader([]error{io.EOF, errTimeout}[rand.IntN(2)]))
+	}
 	return await(n.send(to, &call{kind: "InstallSnapshot", request: new(*request), snapshot: snapshot}), response)
 }
 

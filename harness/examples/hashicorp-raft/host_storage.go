@@ -6,13 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"partita/host"
 )
 
 // disk is what a node of the host keeps across crashes. It needs no lock, since it changes only while all goroutines wait.
@@ -32,10 +29,18 @@ func (d *disk) find(index uint64) (place int, found bool) {
 	return slices.BinarySearchFunc(d.log, index, func(entry raft.Log, index uint64) int { return cmp.Compare(entry.Index, index) })
 }
 
+// drive is the way of a process to a disk.
+type drive struct {
+	disk *disk
+	// fails tells whether the next call is to fail.
+	fails func() bool
+	// sync returns once it has made the change.
+	sync func(change func())
+}
+
 // hostedStore stands in for Bolt. Like that, it has one atomic write at a time, and refuses writes once it is closed.
 type hostedStore struct {
-	life    *host.Life
-	disk    *disk
+	drive
 	stall   func()
 	writing chan struct{} // This is a lock. A sync.Mutex must not be held across a write.
 	closed  bool
@@ -47,18 +52,13 @@ var (
 	errDisk     = errors.New("input/output error")
 )
 
-// failsNow tells whether a call fails at the failure point io-errors. Some succeed, so that any call of a sequence can be the first to fail.
-func failsNow(life *host.Life) bool {
-	return life.Fails("io-errors") && rand.IntN(2) == 0
-}
-
-func newHostedStore(life *host.Life, disk *disk, stall func()) *hostedStore {
-	return &hostedStore{life: life, disk: disk, stall: stall, writing: make(chan struct{}, 1)}
+func newHostedStore(drive drive, stall func()) *hostedStore {
+	return &hostedStore{drive: drive, stall: stall, writing: make(chan struct{}, 1)}
 }
 
 // write can fail, which the library survives.
 func (s *hostedStore) write(change func()) error {
-	if failsNow(s.life) {
+	if s.fails() {
 		return errDisk
 	}
 	return s.writeWithoutFail(change)
@@ -71,7 +71,7 @@ func (s *hostedStore) writeWithoutFail(change func()) error {
 	if s.closed {
 		return errClosed
 	}
-	s.life.Write(change)
+	s.sync(change)
 	return nil
 }
 
@@ -112,6 +112,9 @@ func lookUp[Value any](values map[string]Value, key []byte) (Value, error) {
 }
 
 func (s *hostedStore) FirstIndex() (uint64, error) {
+	if s.fails() {
+		return 0, errDisk
+	}
 	if len(s.disk.log) == 0 {
 		return 0, nil
 	}
@@ -119,12 +122,16 @@ func (s *hostedStore) FirstIndex() (uint64, error) {
 }
 
 func (s *hostedStore) LastIndex() (uint64, error) {
+	if s.fails() {
+		return 0, errDisk
+	}
 	if len(s.disk.log) == 0 {
 		return 0, nil
 	}
 	return s.disk.log[len(s.disk.log)-1].Index, nil
 }
 
+// GetLog never fails, since the library may then panic by design.
 func (s *hostedStore) GetLog(index uint64, entry *raft.Log) error {
 	place, found := s.disk.find(index)
 	if !found {
@@ -157,10 +164,7 @@ func (s *hostedStore) DeleteRange(first, last uint64) error {
 }
 
 // hostedSnapshots stands in for the library's FileSnapshotStore, and orders its snapshots like that.
-type hostedSnapshots struct {
-	life *host.Life
-	disk *disk
-}
+type hostedSnapshots struct{ drive }
 
 type storedSnapshot struct {
 	meta raft.SnapshotMeta
@@ -174,7 +178,7 @@ func newestFirst(a, b storedSnapshot) int {
 func (s hostedSnapshots) Create(
 	version raft.SnapshotVersion, index, term uint64, members raft.Configuration, membersIndex uint64, _ raft.Transport,
 ) (raft.SnapshotSink, error) {
-	if failsNow(s.life) {
+	if s.fails() {
 		return nil, errDisk
 	}
 	id := fmt.Sprintf("%d-%d-%d", term, index, time.Now().UnixMilli())
@@ -183,6 +187,9 @@ func (s hostedSnapshots) Create(
 }
 
 func (s hostedSnapshots) List() (all []*raft.SnapshotMeta, err error) {
+	if s.fails() {
+		return nil, errDisk
+	}
 	for _, snapshot := range s.disk.snapshots {
 		all = append(all, &snapshot.meta)
 	}
@@ -190,6 +197,9 @@ func (s hostedSnapshots) List() (all []*raft.SnapshotMeta, err error) {
 }
 
 func (s hostedSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	if s.fails() {
+		return nil, nil, errDisk
+	}
 	for _, snapshot := range s.disk.snapshots {
 		if snapshot.meta.ID == id {
 			return &snapshot.meta, io.NopCloser(bytes.NewReader(snapshot.data)), nil
@@ -210,7 +220,7 @@ func (s *hostedSink) ID() string {
 }
 
 func (s *hostedSink) Write(data []byte) (int, error) {
-	if failsNow(s.store.life) {
+	if s.store.fails() {
 		return 0, errDisk
 	}
 	return s.data.Write(data)
@@ -226,10 +236,10 @@ func (s *hostedSink) Close() error {
 		return nil
 	}
 	s.ended, s.meta.Size = true, int64(s.data.Len())
-	if failsNow(s.store.life) {
+	if s.store.fails() {
 		return errDisk
 	}
-	s.store.life.Write(func() {
+	s.store.sync(func() {
 		all := append(s.store.disk.snapshots, storedSnapshot{s.meta, s.data.Bytes()})
 		slices.SortFunc(all, newestFirst)
 		s.store.disk.snapshots = all[:min(len(all), keptSnapshots)]

@@ -82,10 +82,14 @@ func (m *machine) progress() (applied uint64, checksum uint32) {
 	return m.state.Applied, m.state.Checksum
 }
 
-func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
+func (m *machine) encode() encodedState {
 	m.mutex.Lock()
 	defer m.mutex.Unlock()
-	return encodedState(must(json.Marshal(m.state))), nil
+	return must(json.Marshal(m.state))
+}
+
+func (m *machine) Snapshot() (raft.FSMSnapshot, error) {
+	return m.encode(), nil
 }
 
 func (m *machine) Restore(reader io.ReadCloser) error {

@@ -21,6 +21,7 @@ type options struct {
 	batchMachine  bool
 	monotonic     bool
 	cache         int
+	notify        bool
 	syncSnapshots bool
 	atomicVotes   bool
 	mangle        int
@@ -50,6 +51,7 @@ func defineOptions(flags *flag.FlagSet) *options {
 	flags.BoolVar(&o.batchMachine, "batch-machine", false, "")
 	flags.BoolVar(&o.monotonic, "monotonic", false, "")
 	flags.IntVar(&o.cache, "cache", 0, "")
+	flags.BoolVar(&o.notify, "notify", false, "")
 	flags.BoolVar(&o.syncSnapshots, "sync-snapshots", false, "")
 	flags.BoolVar(&o.atomicVotes, "atomic-votes", false, "")
 	flags.IntVar(&o.mangle, "mangle", 0, "")

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	rafttrace "partita/trace/hashicorp-raft"
@@ -23,6 +25,7 @@ type server struct {
 	node    *raft.Raft
 	machine *machine
 	store   database
+	logger  hclog.Logger
 	// In this term, the state is known to have all that earlier leaders committed.
 	barrierTerm atomic.Uint64
 }
@@ -49,21 +52,24 @@ type monotonic struct{ raft.LogStore }
 
 func (monotonic) IsMonotonic() bool { return true }
 
+func (o *options) logStore(logs raft.LogStore) raft.LogStore {
+	if o.monotonic {
+		logs = monotonic{logs}
+	}
+	if o.cache > 0 {
+		logs = must(raft.NewLogCache(o.cache, logs))
+	}
+	return logs
+}
+
 func startServer(options *options, config *raft.Config, store database, snapshots raft.SnapshotStore, network transport) *server {
-	s := &server{options: options, machine: newMachine(), store: store}
+	s := &server{options: options, machine: newMachine(), store: store, logger: cmp.Or(config.Logger, hclog.Default())}
 	var fsm raft.FSM = s.machine
 	if options.storeMembers {
 		fsm = storingMembers{s.machine}
 	}
 	if options.batchMachine {
 		fsm = batching{storingMembers{s.machine}}
-	}
-	var logs raft.LogStore = store
-	if options.monotonic {
-		logs = monotonic{logs}
-	}
-	if options.cache > 0 {
-		logs = must(raft.NewLogCache(options.cache, logs))
 	}
 	var stable raft.StableStore = store
 	if options.atomicVotes {
@@ -72,8 +78,26 @@ func startServer(options *options, config *raft.Config, store database, snapshot
 	if !options.fast {
 		network = withoutFastPath{network}
 	}
-	s.node = must(rafttrace.NewRaft(config, fsm, logs, stable, snapshots, rafttrace.Mangled(options.mangle, network)))
+	leads := make(chan bool)
+	if options.notify {
+		config.NotifyCh = leads
+	}
+	s.node = must(rafttrace.NewRaft(config, fsm, options.logStore(store), stable, snapshots, rafttrace.Mangled(options.mangle, network)))
+	if options.notify {
+		go s.logLeadership(leads)
+	}
 	return s
+}
+
+// logLeadership returns some time after the library has shut down, since that does not close the channel.
+func (s *server) logLeadership(leads <-chan bool) {
+	for s.node.State() != raft.Shutdown {
+		select {
+		case isLeader := <-leads:
+			s.logger.Info("leadership", "leads", isLeader)
+		case <-time.After(networkTimeout):
+		}
+	}
 }
 
 func (s *server) stop() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 
-use partita_host::WriteId;
+use partita_host::{Io, WriteId};
 use tokio::sync::oneshot;
 
 type Callback = Box<dyn FnOnce() + Send>;
@@ -22,6 +22,18 @@ impl PendingWrites {
         let (signal, durable) = oneshot::channel();
         self.when_durable(write, move || _ = signal.send(()));
         durable.await.expect("a callback is kept until it is called");
+    }
+
+    /// The records of a file, at a start. A killed process may have left some only in the page cache, and the library takes
+    /// all for durable. So with `sync_at_start`, the node first writes them again.
+    pub fn read(&self, io: &Io, file: &str) -> Vec<Vec<u8>> {
+        let records = io.records(file);
+        if io.is_on("sync_at_start") && !records.is_empty() {
+            let write = io.replace(file, records.clone());
+            self.when_durable(write, || {});
+            io.wait_for(write);
+        }
+        records
     }
 
     pub fn stored(&self, write: WriteId) {

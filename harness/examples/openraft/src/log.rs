@@ -69,7 +69,7 @@ pub struct Log {
 impl Log {
     pub fn open(io: Io, writes: PendingWrites, snapshots: Snapshots) -> Self {
         let mut contents = Contents::default();
-        for record in io.records(FILE) {
+        for record in writes.read(&io, FILE) {
             contents.update(decode(&record));
         }
         let snapshot = snapshots.newest();

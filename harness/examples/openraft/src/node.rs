@@ -28,7 +28,7 @@ pub struct OpenRaftNode {
 
 impl Node for OpenRaftNode {
     const COMMANDS: &[&str] = &[
-        "voter", "learner", "demote", "remove", "change", "transfer", "snapshot",
+        "voter", "learner", "demote", "remove", "change", "transfer", "snapshot", "kill",
     ];
 
     fn start(io: Io) -> Self {

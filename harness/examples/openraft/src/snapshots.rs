@@ -39,7 +39,7 @@ pub struct Snapshots {
 
 impl Snapshots {
     pub fn open(io: Io, writes: PendingWrites) -> Self {
-        let durable = watch::Sender::new(io.records(FILE).last().map(|record| decode(record)));
+        let durable = watch::Sender::new(writes.read(&io, FILE).last().map(|record| decode(record)));
         Self {
             io,
             writes,
