@@ -78,8 +78,9 @@ func newNode(life context.Context, options *options, storage *storage, outside s
 func (n *node) resume(state *raftpb.Snapshot) {
 	if snapshotIndex := n.snapshotIndex; state.GetMetadata().GetIndex() > snapshotIndex {
 		n.restore(state)
-		// The snapshot may lack a member of this state.
+		// The snapshot may lack a member of this state, without which nothing more may be committed.
 		n.storage.members, n.snapshotIndex, n.hasNewMember = n.members, snapshotIndex, true
+		n.applies <- n.snapshotIfDue
 	}
 }
 

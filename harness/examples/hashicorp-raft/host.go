@@ -3,8 +3,10 @@ package main
 import (
 	"flag"
 	"math/rand/v2"
+	"runtime"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -175,12 +177,21 @@ func (n *hostedNode) Release() {
 func newHostedLogger(life *host.Life, stalls bool) hclog.Logger {
 	logger := hclog.NewNullLogger()
 	if life.Logs {
-		logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: life.LogWriter(), DisableTime: true})
+		logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: life.LogWriter(), DisableTime: true, Mutex: new(logLock)})
 	}
 	if stalls {
 		return stallingLogger{logger, life}
 	}
 	return logger
+}
+
+// logLock is taken without a stall. Only some runs have logs, and they must go like the others.
+type logLock struct{ sync.Mutex }
+
+func (l *logLock) Lock() {
+	for !l.TryLock() {
+		runtime.Gosched()
+	}
 }
 
 // stallingLogger holds a goroutine at a message, as a slow log would. Otherwise goroutines only switch where they wait anyway.
