@@ -11,7 +11,7 @@ pub(crate) fn possible_voters<'a>(
     cluster: &'a Cluster,
     node: Option<&Name>,
     since: u64,
-    mut end: Position,
+    end: Position,
 ) -> Option<Vec<&'a Voters>> {
     let (entries, mut all) = (&cluster.entries, Vec::new());
     let node = node.and_then(|it| cluster.nodes.get(it));
@@ -34,19 +34,26 @@ pub(crate) fn possible_voters<'a>(
     }
     // What the node has said of its voters may be older than its log's last change.
     let said_at = node.and_then(|it| it.voters.as_ref()).map_or(0, |it| it.1);
-    let latest = entries.change_at(end)?.at;
-    loop {
-        let change = entries.change_at(end)?;
-        match change.at == latest && latest.index > said_at {
-            true => all.insert(0, &change.voters),
-            false => all.push(&change.voters),
-        }
-        if change.at.index <= since {
-            break;
-        }
-        end = entries.at(change.at, change.at.index - 1)?;
+    let mut in_log = voters_in_log(cluster, since, end)?;
+    if entries.change_at(end)?.at.index > said_at {
+        all.insert(0, in_log.remove(0));
     }
+    all.extend(in_log);
     Some(all)
+}
+
+/// The voters that a log has had while it grew from the index `since` to `end`, if changes take effect when they are appended. The
+/// latest comes first.
+pub(crate) fn voters_in_log(cluster: &Cluster, since: u64, mut end: Position) -> Option<Vec<&Voters>> {
+    let mut all = Vec::new();
+    loop {
+        let change = cluster.entries.change_at(end)?;
+        all.push(&change.voters);
+        if change.at.index <= since {
+            return Some(all);
+        }
+        end = cluster.entries.at(change.at, change.at.index - 1)?;
+    }
 }
 
 /// Where the log of a term's leader ends.

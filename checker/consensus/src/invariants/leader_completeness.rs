@@ -37,7 +37,8 @@ fn check(step: &NodeStep<'_>) -> Option<Breach> {
         });
     }
     let (number, term) = step.won_term()?;
-    let (&(last, asked), before) = (term.candidates.get(&event.by)?, number.checked_sub(1)?);
+    let (&(asked, asked_in), before) = (term.candidates.get(&event.by)?, number.checked_sub(1)?);
+    let last = step.winning_log(number, asked);
     let other = cluster.committed_by(before).filter(|(committed, _)| {
         last.index < committed.index
             || cluster
@@ -49,7 +50,7 @@ fn check(step: &NodeStep<'_>) -> Option<Breach> {
     let (entry, line) =
         (other.map(|it| (it.0.to_string(), it.1))).or(beyond.map(|it| (format!("entry {}", it.0), it.1)))?;
     let what = format!("became the leader of term {number} without {entry}, which was committed");
-    Some(Breach::new(what, [asked, line]))
+    Some(Breach::new(what, [asked_in, line]))
 }
 
 /// Checks a log when it gets a new ballot. What is appended later comes after all that earlier ballots have chosen.

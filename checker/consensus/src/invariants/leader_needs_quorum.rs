@@ -2,7 +2,7 @@
 
 use super::{Breach, InPaxos, Invariant, NodeStep};
 use crate::cluster::quorum;
-use crate::event::{Name, Position};
+use crate::event::Name;
 use crate::evidence::{ASK, GRANT, MEMBERS, PROPOSE, START, VOTERS};
 
 pub(crate) const INVARIANT: Invariant = Invariant {
@@ -17,10 +17,7 @@ fn check(step: &NodeStep<'_>) -> Option<Breach> {
     let (possible, line, needs) = match cluster.is_raft() {
         true => {
             let &(asked, line) = term.candidates.get(&event.by)?;
-            // A node that has lost the term may stand in it again with a newer log, and as a sole voter it then asks nobody.
-            let parent = cluster.entries.branches.get(&number).and_then(|it| it.parent);
-            let is_newer = |it: &Position| it.term < number && it.recency() > asked.recency();
-            let last = parent.or(event.prev).filter(is_newer).unwrap_or(asked);
+            let last = step.winning_log(number, asked);
             (
                 quorum::possible_voters(cluster, Some(&event.by), asked.index.min(last.index), last)?,
                 line,

@@ -26,7 +26,7 @@ mod vote_was_asked;
 
 use crate::cluster::{Cluster, Effect, Term};
 use crate::entries::Change;
-use crate::event::{Content, Event, Kind};
+use crate::event::{Content, Event, Kind, Position};
 use crate::evidence::TraceEvidence;
 use crate::node::Node;
 
@@ -111,6 +111,14 @@ impl NodeStep<'_> {
         let number = self.effect.leads?;
         let term = self.cluster.terms.get(&number)?;
         (term.leader.as_ref()?.1 == self.event.line).then_some((number, term))
+    }
+
+    /// The end of the log with which the node has won this term, after it had `asked` for votes. A node that has lost the term in a
+    /// crash may stand in it again with a newer log, and as a sole voter it then asks nobody.
+    fn winning_log(&self, term: u64, asked: Position) -> Position {
+        let parent = self.cluster.entries.branches.get(&term).and_then(|it| it.parent);
+        let is_newer = |it: &Position| it.term < term && it.recency() > asked.recency();
+        parent.or(self.event.prev).filter(is_newer).unwrap_or(asked)
     }
 
     /// The changes of members among the entries that the event stores, sends or applies.

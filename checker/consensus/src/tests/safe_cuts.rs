@@ -22,6 +22,7 @@ fn committed_entries_may_go_with_a_conflict_if_the_others_guard_them() {
 the others have committed without it: CONFLICT; a ack term=3 last=0; a stored delete=[2,3]; a stored snapshot=[3,3]
 it has acknowledged them: CONFLICT; a ack term=3 last=2; a stored delete=[2,3]; a start term=3 entries=[[1,1,['a','b','c']]]
 the cut outlives its line: CONFLICT; a ack term=3 last=0; a start term=3 entries=[[1,1,['a','b','c']]]
+it has named earlier voters late: a members last=0 voters=['a','d']; a members last=1 voters=['a','b','c']; CONFLICT; a ack term=3 last=0; a stored delete=[2,3]
 promise-kept: CONFLICT; a ack term=3 last=0; a stored delete=[2,2]
 promise-kept: CONFLICT; c wipe node='c'; c start term=0 entries=[]; a ack term=3 last=0; a stored delete=[2,3]
 promise-kept: CONFLICT; c stored delete=[2,3]

@@ -43,7 +43,8 @@ fn a_node_that_stands_again_in_a_term_may_have_become_the_sole_voter() {
         a stored term=1 vote=[1,'a']; a ask term=1 last=[0,0]; b stored term=1 vote=[1,'a']; b grant term=1 to='a'
         a propose term=1 prev=[0,0] entries=[[1,1,null]]; a stored entries=[[1,1,null]]; b stored entries=[[1,1,null]]; b ack term=1 last=1
         a commit last=[1,1]; b ask term=2 last=[1,1]; b start term=1 vote=[1,'a'] voters=['a','b'] entries=[[1,1,null]]
-        a stored entries=[[2,1,ENTRY]]; b stored entries=[[2,1,ENTRY]]; b stored term=2 vote=[2,'b']; b propose term=2 prev=[2,1] entries=[]";
+        a stored entries=[[2,1,ENTRY]]; b stored entries=[[2,1,ENTRY]]; b ack term=1 last=2; a commit last=[2,1]
+        b stored term=2 vote=[2,'b']; b propose term=2 prev=[2,1] entries=[]";
     let broken = |entry| {
         let violations = report(&lines(&trace.replace("ENTRY", entry))).violations;
         Vec::from_iter(violations.iter().map(|it| it.invariant))

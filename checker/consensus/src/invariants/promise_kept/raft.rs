@@ -48,7 +48,11 @@ pub(super) fn is_safe_cut(step: &NodeStep<'_>, before: &Disk, now: &Disk, lost: 
         return false;
     };
     let is_guard = |name: &Name| *name != event.by && guards(cluster, name, entry);
-    let possible = quorum::possible_voters(cluster, Some(&event.by), lost.index - 1, committed);
+    // A node may report its voters long after it has left them, so the log counts wherever it tells.
+    let possible = match cluster.entries.has_applied_changes {
+        true => quorum::possible_voters(cluster, Some(&event.by), lost.index - 1, committed),
+        false => quorum::voters_in_log(cluster, lost.index - 1, committed),
+    };
     possible.is_none_or(|all| all.iter().all(|it| it.are_blocked_by(is_guard)))
 }
 
