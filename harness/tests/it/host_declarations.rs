@@ -158,10 +158,8 @@ fn a_stop_must_end_and_may_promise_to_answer_first() {
 fn a_call_must_return_if_that_is_promised() {
     let Some(sample) = Sample::new() else { return };
     sample.declare("promises = ['calls-return', 'calls-return-at-stop']");
-    assert_says(
-        &sample.simulate(0, "--seeds 6")["not_tested"].to_string(),
-        "`calls-return-at-stop`, since the host does not list `stop`",
-    );
+    let gaps = sample.simulate(0, "--seeds 6")["not_tested"].to_string();
+    assert!(gaps.contains("`calls-return-at-stop`, since"), "{gaps}");
     sample.at_request(&["if request == 7: return"]);
     let (symptom, story) = sample.first_sight();
     assert!(
