@@ -6,12 +6,13 @@
 mod chosen;
 mod learn;
 pub(crate) mod quorum;
+mod void;
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use self::chosen::Chosen;
-use crate::disk::Disk;
+use crate::disk::{Disk, StaleLog};
 use crate::entries::Entries;
 use crate::event::{Content, Entry, Event, Kind, Name, Position, Protocol, Voters};
 use crate::evidence::TraceEvidence;
@@ -67,6 +68,8 @@ pub(crate) struct Effect {
     pub(crate) leads: Option<u64>,
     /// The read that it answers.
     pub(crate) read: Option<Read>,
+    /// What a `start` had beside its disk.
+    stale_log: Option<Shown<StaleLog>>,
 }
 
 impl Effect {
@@ -266,6 +269,11 @@ impl Cluster {
         // In Multi-Paxos, to accept a value for one slot promises nothing about the others.
         if event.kind == Kind::Grant || event.kind == Kind::Ack && self.protocol != Protocol::MultiPaxos {
             node.promised = node.promised.max((term, line));
+        }
+        match event.kind {
+            Kind::Start => node.stale_log = effect.stale_log,
+            Kind::Stored => drop(node.stale_log.take_if(|it| it.0.is_removed_by(&event))),
+            _ => {}
         }
         if let (Kind::Stored, Some(vote)) = (event.kind, event.vote) {
             node.note_stored_vote(vote);

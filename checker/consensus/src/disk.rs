@@ -13,6 +13,23 @@ pub(crate) struct Run {
     pub(crate) term: u64,
 }
 
+/// Entries that a node has started with, although they don't continue its snapshot.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StaleLog {
+    pub(crate) snapshot: Position,
+    /// The first after the snapshot.
+    pub(crate) first: Position,
+}
+
+impl StaleLog {
+    pub(crate) fn is_removed_by(self, stored: &Event) -> bool {
+        let index = self.first.index;
+        stored.delete.is_some_and(|it| (it.0..=it.1).contains(&index))
+            || stored.entries().first().is_some_and(|it| it.index <= index)
+            || stored.snapshot.is_some_and(|it| it.index >= index)
+    }
+}
+
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Disk {
     pub(crate) term: u64,

@@ -51,12 +51,12 @@ impl Group {
     }
 
     /// Returns what the event shows its node to do. The error says why nothing more can be checked.
-    pub(crate) fn check(&mut self, event: Event) -> Result<Option<Transition>, String> {
+    pub(crate) fn check(&mut self, mut event: Event) -> Result<Option<Transition>, String> {
         if matches!(event.kind, Kind::Launch | Kind::Wipe) {
             self.cluster.restart(&event);
             return Ok(None);
         }
-        let effect = self.cluster.learn(&event);
+        let effect = self.cluster.learn(&mut event);
         let cluster = &self.cluster;
         if cluster.is_too_large() {
             return Err(format!(

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::disk::Disk;
+use crate::disk::{Disk, StaleLog};
 use crate::event::{Last, Name, Voters};
 use crate::window::{self, TERMS, VOTER_SETS};
 
@@ -24,6 +24,8 @@ pub(crate) struct Node {
     pub(crate) disk: Option<Disk>,
     /// A process may die between a write and its line, so the disk is known again only at the next `start`.
     pub(crate) is_restarting: bool,
+    /// What its present process has started with, and has not deleted yet.
+    pub(crate) stale_log: Option<Shown<StaleLog>>,
     /// The highest term in which it has granted a vote, or outside Multi-Paxos acknowledged anything.
     pub(crate) promised: Shown<u64>,
     /// By term.

@@ -2,6 +2,7 @@
 
 mod limits;
 mod paxos;
+mod pulling;
 mod reading;
 mod safe_cuts;
 mod sentences;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Cluster, Effect, quorum};
+use super::{Cluster, Effect, Term, quorum};
 use crate::disk::Disk;
 use crate::event::{Content, Entry, Event, Kind, Last, Name, Position, Protocol};
 use crate::evidence;
@@ -11,10 +11,13 @@ use crate::reads::Read;
 use crate::window::{self, Limit, TERMS};
 
 impl Cluster {
-    pub(crate) fn learn(&mut self, event: &Event) -> Effect {
+    /// Also takes out of the event what is [void](super::void).
+    pub(crate) fn learn(&mut self, event: &mut Event) -> Effect {
         self.evidence |= evidence::of(event);
         self.allowed.extend(event.allows.iter().flatten().cloned());
         self.protocol = event.protocol.unwrap_or(self.protocol);
+        self.drop_unmatched_ack(event);
+        let (stale_log, event) = (self.drop_stale_log(event), &*event);
         if event.kind == Kind::Start || self.is_untraced(&event.by) {
             let node = self.nodes.entry(event.by.clone()).or_default();
             node.label = event.node.clone().filter(|it| !it.is_empty());
@@ -42,6 +45,7 @@ impl Cluster {
             vote: self.vote_in(event),
             leads: event.term_of(Kind::Propose),
             read: self.learn_of_read(event),
+            stale_log,
         };
         self.learn_voters(event);
         // A learner of Paxos need not know in which ballot a value was chosen.
@@ -244,10 +248,25 @@ impl Cluster {
         )
     }
 
+    /// Whether a candidate of Raft has the votes of a majority. It may crash before it acts as the leader.
+    fn has_won(&self, name: &Name, term: u64) -> bool {
+        let has_won = |term: &Term| {
+            let &(last, _) = term.candidates.get(name)?;
+            let agrees = |it: &Name| it == name || term.votes.contains(&(it.clone(), name.clone()));
+            let possible = quorum::possible_voters(self, Some(name), last.index, last)?;
+            Some(possible.iter().any(|it| it.are_known() && it.have_quorum(agrees)))
+        };
+        self.is_raft() && self.terms.get(&term).and_then(has_won) == Some(true)
+    }
+
     /// A candidate's request shows no vote, since it may leave before its own is stored. Nor does a node that stores the winner.
     fn vote_in(&self, event: &Event) -> Option<(u64, Name)> {
-        let is_vote =
-            |it: &&(u64, Name)| it.1 == event.by || !self.is_blank(it) && self.leader(it.0) != Some(&it.1);
+        let has_voted = |term| self.nodes[&event.by].votes.contains_key(&term);
+        let is_winner = |(term, name): &(u64, Name)| match self.leader(*term) {
+            Some(leader) => leader == name,
+            None => has_voted(*term) && self.has_won(name, *term),
+        };
+        let is_vote = |it: &&(u64, Name)| it.1 == event.by || !self.is_blank(it) && !is_winner(it);
         match event.kind {
             Kind::Grant => event.term.zip(event.to.clone()),
             Kind::Stored => event.vote.as_ref().filter(is_vote).cloned(),

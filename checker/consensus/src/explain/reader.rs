@@ -66,7 +66,7 @@ impl Reader {
             self.malformed = Some(self.lines);
             return None;
         };
-        let event = event?;
+        let mut event = event?;
         if event.kind == Kind::Rewind {
             // Terms and positions may come again.
             (self.cluster.terms, self.cluster.entries) = Default::default();
@@ -81,7 +81,7 @@ impl Reader {
                 lost: None,
             });
         }
-        let effect = self.cluster.learn(&event);
+        let effect = self.cluster.learn(&mut event);
         let disks = self.disk(&event.by).zip(effect.disk.as_ref());
         let happened = Happened {
             transition: transition::of(&self.cluster, &event, &effect),

@@ -3,6 +3,7 @@
 //! A witness gets and stores the entries without their commands.
 
 use super::{Breach, InPaxos, Invariant, NodeStep};
+use crate::disk::StaleLog;
 use crate::event::{Entry, Kind, Position};
 use crate::evidence::ENTRY;
 
@@ -14,9 +15,26 @@ pub(crate) const INVARIANT: Invariant = Invariant {
 };
 
 fn check(step: &NodeStep<'_>) -> Option<Breach> {
-    step.effect
-        .links(step.event)
-        .find_map(|(before, entry)| check_entry(step, before, entry))
+    let mut links = step.effect.links(step.event);
+    check_stale_log(step).or_else(|| links.find_map(|(before, entry)| check_entry(step, before, entry)))
+}
+
+/// A node may start with entries that don't continue its snapshot, if it deletes them before it relies on them.
+fn check_stale_log(&NodeStep { node, event, .. }: &NodeStep<'_>) -> Option<Breach> {
+    let (StaleLog { snapshot, first }, line) = node.stale_log?;
+    let first_new = event.entries().first().map(|it| it.index);
+    let (did, index) = match event.kind {
+        Kind::Ask => ("asked for votes", event.last?.index),
+        Kind::Ack => ("acknowledged entries", event.last?.index),
+        Kind::Propose => ("sent entries", event.prev?.index),
+        Kind::Apply => ("applied an entry", first_new?),
+        Kind::Stored if event.snapshot.is_none() => ("stored entries", first_new?.checked_sub(1)?),
+        _ => return None,
+    };
+    let what = || {
+        format!("{did} with a log that has {first}, which does not continue its snapshot up to {snapshot}")
+    };
+    (index >= first.index).then(|| Breach::new(what(), [line]))
 }
 
 fn check_entry(
