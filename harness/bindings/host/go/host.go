@@ -68,28 +68,37 @@ type Stopper interface {
 	Stop()
 }
 
-// Wanted tells whether Partita has started this program as a host.
+// Wanted tells whether this program was started as a host, or to replay a transcript.
 func Wanted() bool {
-	return os.Getenv("PARTITA_HOST") != ""
+	return os.Getenv("PARTITA_HOST") != "" || os.Getenv(replayVariable) != ""
 }
 
 // Main is the host, and returns at the end of its input. The optional commands are those that your nodes understand, out of tick,
 // stop, kill, voter, learner, demote, remove, change, transfer and snapshot.
 //
 // Main calls start for each start of a node. That function must wait neither for time nor for a message, and its writes are durable at once.
+//
+// If the variable PARTITA_REPLAY names a transcript, Main replays that instead, as for a debugger.
 func Main(optionalCommands []string, start func(*Life) Node, options ...Option) {
-	p := program{optionalCommands: optionalCommands, start: start}
+	if transcript := os.Getenv(replayVariable); transcript != "" {
+		check(Replay(transcript, start, options...))
+		return
+	}
+	newProgram(start, options).main(optionalCommands)
+}
+
+func newProgram(start func(*Life) Node, options []Option) program {
+	p := program{start: start}
 	for _, option := range options {
 		option(&p)
 	}
-	p.main()
+	return p
 }
 
 // program is what the caller of Main has said.
 type program struct {
-	optionalCommands []string
-	start            func(*Life) Node
-	electionTimeout  time.Duration
+	start           func(*Life) Node
+	electionTimeout time.Duration
 }
 
 // Option is an optional argument of Main.

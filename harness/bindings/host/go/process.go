@@ -26,19 +26,25 @@ const (
 	unreadVariable = "PARTITA_HOST_UNREAD"
 )
 
-func (p program) main() {
-	// A second thread or a collection would change the order in which goroutines run.
-	runtime.GOMAXPROCS(1)
-	debug.SetGCPercent(-1)
-	debug.SetMemoryLimit(memoryLimit)
+// runAlone keeps a second thread or a collection from changing the order in which goroutines run, until undo is called.
+func runAlone() (undo func()) {
+	threads, percent, limit := runtime.GOMAXPROCS(1), debug.SetGCPercent(-1), debug.SetMemoryLimit(memoryLimit)
 	check(os.Setenv("GODEBUG", os.Getenv("GODEBUG")+",randseednop=0"))
+	return func() {
+		runtime.GOMAXPROCS(threads)
+		debug.SetGCPercent(percent)
+		debug.SetMemoryLimit(limit)
+	}
+}
 
+func (p program) main(optionalCommands []string) {
+	defer runAlone()()
 	unread, restarted := os.LookupEnv(unreadVariable)
 	handedOver := strings.NewReader(unread)
 	input := bufio.NewReader(io.MultiReader(handedOver, pipe(syscall.Stdin)))
 	output := &output{pipe: pipe(syscall.Stdout)}
 	if !restarted {
-		output.begin("host 1").text(strings.Join(p.optionalCommands, " ")).end()
+		output.begin("host 1").text(strings.Join(optionalCommands, " ")).end()
 		output.flush()
 	}
 

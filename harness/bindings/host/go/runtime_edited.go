@@ -4,6 +4,8 @@ package host
 
 import "runtime"
 
+const hasEditedRuntime = true
+
 // seedRuntime calls a function that partita/host/build adds to the runtime.
 func seedRuntime(seed uint64) {
 	runtime.SeedBubble(seed)

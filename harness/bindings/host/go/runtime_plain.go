@@ -2,6 +2,8 @@
 
 package host
 
+const hasEditedRuntime = false
+
 // seedRuntime can do nothing after a plain `go build`, so seeds do not repeat.
 func seedRuntime(uint64) {}
 

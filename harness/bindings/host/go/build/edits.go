@@ -10,6 +10,17 @@ func after(file, text, lines string) edit {
 	return edit{file, text, text + "\n" + lines + "\n"}
 }
 
+// filesOfHashes has the releases that the edits are written for, each with the file in which it draws the keys of its hashes.
+var filesOfHashes = map[string]string{"go1.26": "runtime/alg.go", "go1.27": "internal/runtime/maps/runtime_alg.go"}
+
+// editsOfHashes make hashes the same in each process.
+func editsOfHashes(file string) []edit {
+	return []edit{
+		{file, "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(scramble(uint64(i)))"},
+		{file, "key[i] = bootstrapRand()", "key[i] = scramble(uint64(i))"},
+	}
+}
+
 var edits = []edit{
 	// A bubble has its own random numbers.
 	{"runtime/synctest.go", "type synctestBubble struct {", "type synctestBubble struct {\nseed, draws uint64\nranks map[uintptr]uint64"},
@@ -20,10 +31,7 @@ var edits = []edit{
 
 	// The order of a map depends on the seed and the time. It uses up no draw, since only the first run of a process fills the caches.
 	{"runtime/rand.go", "func rand() uint64 {", "func rand() uint64 {\nif b := getg().bubble; b != nil { return scramble(b.seed ^ uint64(b.now)) }"},
-	// Hashes are the same in each process.
-	{"runtime/alg.go", "hashkey[i] = uintptr(bootstrapRand())", "hashkey[i] = uintptr(scramble(uint64(i)))"},
-	{"runtime/alg.go", "key[i] = bootstrapRand()", "key[i] = scramble(uint64(i))"},
-	// Addresses are not, so a map with pointers or interfaces as keys has the order in which they first became keys.
+	// Addresses differ between processes, so a map with pointers or interfaces as keys has the order in which they first became keys.
 	{"internal/runtime/maps/runtime_fast64.go", assignPointer, assignPointer + "\nrankOfPointer(key)"},
 	{"internal/runtime/maps/runtime.go", assignAny, assignAny + "\nrankInterface(typ, key)"},
 	{"internal/runtime/maps/table.go", "it.clearSeq = m.clearSeq\n", "it.clearSeq = m.clearSeq\nit.orderByRank()\n"},

@@ -2,6 +2,8 @@
 //
 //	go run partita/host/build -o my-server .
 //
+// If the first argument is test, it is `go test` instead.
+//
 // Go's runtime leaves the order of select, of equal timers and of maps to chance. This program compiles the host with a few edits of the
 // runtime, which take that order from the seed. It gives them to Go as an overlay, so the installed Go stays as it is.
 //
@@ -13,16 +15,18 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"go/version"
+	"hash/crc32"
+	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 )
-
-// release is the one whose runtime the edits are written for.
-const release = "go1.26"
 
 // tag tells the package host that the runtime has the edits.
 const tag = "partita_edited_runtime"
@@ -35,11 +39,17 @@ func main() {
 }
 
 func build(arguments []string) error {
-	answer, err := exec.Command("go", "env", "GOVERSION", "GOROOT").Output()
+	answer, err := exec.Command("go", "env", "GOVERSION", "GOROOT", "GOMODCACHE").Output()
 	if err != nil {
 		return fmt.Errorf("cannot run `go env`: %w", err)
 	}
-	installed, root, _ := strings.Cut(strings.TrimSpace(string(answer)), "\n")
+	values := strings.Split(string(answer), "\n")
+	installed, root := values[0], values[1]
+	if strings.HasPrefix(root, values[2]+string(filepath.Separator)) {
+		if root, err = linkOutsideModules(root); err != nil {
+			return err
+		}
+	}
 	files, err := editedFiles(installed, filepath.Join(root, "src"))
 	if err != nil {
 		return fmt.Errorf("%w\nBuild the host with a plain `go build` instead. The search then works, but seeds do not repeat", err)
@@ -53,9 +63,31 @@ func build(arguments []string) error {
 	if err != nil {
 		return err
 	}
-	compiler := exec.Command("go", append([]string{"build", "-overlay", overlay}, withTag(arguments)...)...)
+	verb := "build"
+	if len(arguments) > 0 && arguments[0] == "test" {
+		verb, arguments = "test", arguments[1:]
+	}
+	compiler := exec.Command(filepath.Join(root, "bin", "go"), append([]string{verb, "-overlay", overlay}, withTag(arguments)...)...)
+	compiler.Env = append(os.Environ(), "GOROOT="+root, "GOTOOLCHAIN=local")
 	compiler.Stdout, compiler.Stderr = os.Stdout, os.Stderr
 	return compiler.Run()
+}
+
+// linkOutsideModules gives another name to a toolchain that Go has downloaded, since Go refuses an overlay below its cache of modules.
+// The link stays, so that a debugger finds the sources of the standard library.
+func linkOutsideModules(root string) (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	link := filepath.Join(cache, "partita-host", fmt.Sprintf("go-%08x", crc32.ChecksumIEEE([]byte(root))))
+	if err := os.MkdirAll(filepath.Dir(link), 0o700); err != nil {
+		return "", err
+	}
+	if err := os.Symlink(root, link); err != nil && !errors.Is(err, fs.ErrExist) {
+		return "", err
+	}
+	return link, nil
 }
 
 // withTag joins the tag to those of the user, since Go heeds only the last -tags.
@@ -76,11 +108,13 @@ func withTag(arguments []string) []string {
 
 // editedFiles returns the new text of each file, by its path.
 func editedFiles(installed, sources string) (map[string]string, error) {
-	if version.Lang(installed) != release {
-		return nil, fmt.Errorf("the edits of the runtime are for %s, but this is %s", release, installed)
+	hashes, isKnown := filesOfHashes[version.Lang(installed)]
+	if !isKnown {
+		known := strings.Join(slices.Sorted(maps.Keys(filesOfHashes)), " and ")
+		return nil, fmt.Errorf("the edits of the runtime are for %s, but this is %s. GOTOOLCHAIN chooses another", known, installed)
 	}
 	files := map[string]string{}
-	for _, edit := range edits {
+	for _, edit := range slices.Concat(edits, editsOfHashes(hashes)) {
 		path := filepath.Join(sources, edit.file)
 		if _, known := files[path]; !known {
 			text, err := os.ReadFile(path)

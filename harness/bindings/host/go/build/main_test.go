@@ -2,6 +2,7 @@ package main
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -9,7 +10,7 @@ import (
 )
 
 func TestAnotherReleaseIsRefused(t *testing.T) {
-	if _, err := editedFiles("go1.27.0", t.TempDir()); err == nil || !strings.Contains(err.Error(), "are for go1.26, but this is go1.27.0") {
+	if _, err := editedFiles("go1.25.0", t.TempDir()); err == nil || !strings.Contains(err.Error(), "are for go1.26 and go1.27, but this is go1.25.0") {
 		t.Errorf("the error is %v", err)
 	}
 }
@@ -25,6 +26,25 @@ func TestAnEditThatDoesNotFitIsRefused(t *testing.T) {
 	}
 	if _, err := editedFiles("go1.26.1", sources); err == nil || !strings.Contains(err.Error(), "does not fit go1.26.1") {
 		t.Errorf("the error is %v", err)
+	}
+}
+
+func TestADownloadedToolchainTakesTheOverlay(t *testing.T) {
+	answer, err := exec.Command("go", "env", "GOROOT", "GOCACHE").Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	values, modules := strings.Split(string(answer), "\n"), t.TempDir()
+	downloaded := filepath.Join(modules, "toolchain")
+	if err := os.Symlink(values[0], downloaded); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("GOCACHE", values[1])
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
+	t.Setenv("GOMODCACHE", modules)
+	t.Setenv("GOROOT", downloaded)
+	if err := build([]string{"-o", filepath.Join(t.TempDir(), "toy"), "../testdata/toy"}); err != nil {
+		t.Error(err)
 	}
 }
 
