@@ -26,7 +26,12 @@ const RECORDS: [RunFile; 9] = [
     RunFile::Traffic,
 ];
 /// No verdict rests on these or on the nodes' logs, and users may edit them to repeat a run.
-pub(crate) const INPUTS: [RunFile; 3] = [RunFile::Plan, RunFile::Definition, RunFile::Scenario];
+pub(crate) const INPUTS: [RunFile; 4] = [
+    RunFile::Plan,
+    RunFile::Definition,
+    RunFile::Scenario,
+    RunFile::Transcript,
+];
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Manifest {

@@ -16,6 +16,8 @@ pub enum RunFile {
     Definition,
     /// What a simulated run has in place of a plan.
     Scenario,
+    /// All that a simulated host was told, and all that it answered.
+    Transcript,
     /// The checksums of the programs that it used.
     Programs,
     /// What a replay in virtual time needs on another machine.
@@ -71,11 +73,12 @@ pub enum RunFile {
 
 impl RunFile {
     /// In the order of the variants, each with its name.
-    pub const ALL: [(RunFile, &str); 37] = [
+    pub const ALL: [(RunFile, &str); 38] = [
         (RunFile::Manifest, "partita-run.json"),
         (RunFile::Plan, "plan.toml"),
         (RunFile::Definition, "definition.toml"),
         (RunFile::Scenario, "scenario.json"),
+        (RunFile::Transcript, "transcript.txt"),
         (RunFile::Programs, "programs.json"),
         (RunFile::Environment, "environment.json"),
         (RunFile::Secrets, "secrets.jsonl"),

@@ -22,13 +22,13 @@ use crate::verdict::failure::usage;
 pub(super) struct Arguments {
     /// The folder to create; its name is the name of the system, as in `mykv`
     folder: PathBuf,
-    /// The language of the server; with `shell`, it is in Python, and the client is a shell script that calls curl; `cpp` and `java` need `--from embedded` or `--with client`
+    /// The language of the server; with `shell`, it is in Python, and the client is a shell script that calls curl; `cpp` and `java` need `--from embedded` or `--with client`, and `java` also goes with `--from host`
     #[arg(long, value_enum, default_value_t)]
     language: Language,
     /// Write a node for this workload of Maelstrom instead, in Python or Go
     #[arg(short, long, value_parser = workloads())]
     workload: Option<&'static MaelstromWorkload>,
-    /// Copy the definition of this target instead, to change it; `embedded` is a sample that puts an embedded store behind HTTP, in Python, Go, Rust, C++ or Java, `sql` one with an embedded SQL database, `application` one with a queue, a worker and two services, and `host` a host for the simulator, in Python or Rust
+    /// Copy the definition of this target instead, to change it; `embedded` is a sample that puts an embedded store behind HTTP, in Python, Go, Rust, C++ or Java, `sql` one with an embedded SQL database, `application` one with a queue, a worker and two services, and `host` a host for the simulator, in Python, Rust or Java
     #[arg(long, value_name = "TARGET", value_parser = originals(), conflicts_with = "workload")]
     from: Option<Original>,
     /// Write a script instead, in Python or Go: a model, a check or a workload of your own. `client` writes a client program in any of the languages, for a protocol that a definition does not speak. `schemas` writes or renews the JSON Schemas of definitions, schedules, suppressions and traces
@@ -121,7 +121,7 @@ impl Language {
             ],
             Language::Cpp | Language::Java => {
                 return Err(usage!(
-                    "only `--from embedded` comes in C++ and Java. A server of your own can be in any language (docs/cluster/connect.md)"
+                    "only `--from embedded` comes in C++ and Java, and `--from host` in Java. A server of your own can be in any language (docs/cluster/connect.md)"
                 ));
             }
         };
@@ -259,6 +259,13 @@ fn embedded(folder: &Path, language: Language) -> Result<(), Failure> {
     Ok(())
 }
 
+/// The Java package for hosts, which a starter gets as its own copy.
+const JAVA_PACKAGE: &[Template] = templates!("../bindings/host/java":
+    "jvm.options", "partita/host/Host.java", "partita/host/Io.java", "partita/host/Json.java", "partita/host/Lists.java",
+    "partita/host/Node.java", "partita/host/Replay.java", "partita/host/Request.java", "partita/host/Run.java",
+    "partita/host/Scheduler.java", "partita/host/SetOrder.java", "partita/host/Status.java"
+);
+
 fn host(folder: &Path, language: Language) -> Result<(), Failure> {
     // The crate `partita-host` is in the repository, which is known only where this program was built from it.
     let repository = Path::new(env!("CARGO_MANIFEST_DIR")).parent();
@@ -286,9 +293,16 @@ fn host(folder: &Path, language: Language) -> Result<(), Failure> {
             );
             (vec![definition, source, ("Cargo.toml", &manifest)], build)
         }
+        Language::Java => {
+            let own = templates!("host/java": "definition.toml", "Replica.java");
+            let folder = own_executable::quoted_path(folder);
+            let build =
+                format!("Build it:\n  javac -g -cp {folder} -d {folder}/classes {folder}/Replica.java\n");
+            ([&own[..], JAVA_PACKAGE].concat(), build)
+        }
         _ => {
             return Err(usage!(
-                "`--from host` comes in Python and Rust. Go has a package for hosts, and any language can be one (docs/cluster/simulate.md)"
+                "`--from host` comes in Python, Rust and Java. Go has a package for hosts, and any language can be one (docs/cluster/simulate.md)"
             ));
         }
     };
@@ -513,8 +527,8 @@ fn write(folder: &Path, files: &[(&str, &str)], program: Option<&str>) -> Result
         return Err(usage!("`{}` exists already; nothing was written", path.display()));
     }
     let write = || {
-        fs::create_dir_all(folder)?;
         files.iter().try_for_each(|&(file, text)| {
+            fs::create_dir_all(folder.join(file).parent().unwrap_or(folder))?;
             let mode = if program == Some(file) { 0o777 } else { 0o666 };
             let mut options = fs::File::options();
             options.write(true).create_new(true).mode(mode);

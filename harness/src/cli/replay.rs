@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 
 use partita_checker::Verdict;
 use partita_history::printable;
+use partita_stored_run::RunFile;
 use serde_json::json;
 
 use super::simulate::{self, Repeat};
@@ -11,8 +12,9 @@ use super::{Failure, last_run, print, print_json, say};
 use crate::plan::Until;
 use crate::reproduce::fix::Fix;
 use crate::reproduce::replay::{Counts, Original, replay};
-use crate::reproduce::replay_until::replay_until;
+use crate::reproduce::replay_until::{Stopped, replay_until};
 use crate::run::subprocess::FinishedRun;
+use crate::search::host::{self, Hosted};
 use crate::simulate::scenario_file;
 use crate::statistics::confidence;
 use crate::text::console::json_result;
@@ -27,7 +29,7 @@ pub(super) struct Arguments {
     /// How many times [default: once; if a failed run's programs have changed, with up to 20 seeds]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     times: Option<u64>,
-    /// For a run in virtual time: stop at a time, such as 3.25s, or once a message was sent, such as m812, and show the logs
+    /// For a run in virtual time or of a host: stop at a time, such as 3.25s, or once a message was sent, such as m812, and show the logs
     #[arg(long, value_name = "TIME|MESSAGE", conflicts_with_all = ["times", "json"])]
     until: Option<Until>,
     /// Where to create the new run directories
@@ -77,9 +79,23 @@ fn of_scenario(arguments: &Arguments, file: &Path) -> Result<Verdict, Failure> {
             "--times is not for a simulated run, which goes the same way each time; leave it out"
         ));
     }
-    if arguments.until.is_some() {
-        return Err(usage!(
-            "--until is not for a simulated run; the logs in its folder `nodes` have each step with its time"
+    if let Some(until) = arguments.until {
+        let hosted = Hosted::of_scenario(&scenario).ok_or_else(|| {
+            usage!("--until is not for a built-in protocol; the logs in its folder `nodes` have each step with its time")
+        })?;
+        let stopped = host::until::replay(
+            &hosted.map_err(Failure::Usage)?,
+            scenario,
+            until,
+            &arguments.runs_dir,
+        )?;
+        let transcript = RunFile::Transcript.of(&stopped.run_dir);
+        return Ok(show(
+            &stopped,
+            &format!(
+                "stopped at {until}; {} brings the host there, also in a debugger",
+                transcript.display()
+            ),
         ));
     }
     let how = Repeat {
@@ -90,21 +106,26 @@ fn of_scenario(arguments: &Arguments, file: &Path) -> Result<Verdict, Failure> {
     simulate::repeat(file, &scenario, how)
 }
 
-/// Nothing is judged, so it succeeds if it gets there.
 fn stop_at(arguments: &Arguments, until: Until) -> Result<Verdict, Failure> {
     let stopped = replay_until(&arguments.run, until, &arguments.runs_dir)?;
+    let nodes = stopped.run_dir.join(partita_stored_run::NODES);
+    let ending = format!(
+        "stopped at {until}; each node's log and files so far are in {}",
+        nodes.display()
+    );
+    Ok(show(&stopped, &ending))
+}
+
+/// Nothing is judged, so a replay succeeds if it gets there.
+fn show(stopped: &Stopped, ending: &str) -> Verdict {
     let line =
         |(at_us, text): &(i64, String)| format!("{:>11.6} s  {}\n", *at_us as f64 / 1e6, printable(text));
     print(&String::from_iter(stopped.events.iter().map(line)));
     for text in &stopped.state {
         print(&format!("{}\n", printable(text)));
     }
-    let nodes = stopped.run_dir.join(partita_stored_run::NODES);
-    print(&format!(
-        "stopped at {until}; each node's log and files so far are in {}\n",
-        nodes.display()
-    ));
-    Ok(Verdict::Valid)
+    print(&format!("{ending}\n"));
+    Verdict::Valid
 }
 
 fn worst(counts: &Counts, runs: &[FinishedRun]) -> Verdict {

@@ -55,6 +55,12 @@ pub(crate) struct Turn<'a> {
     pub(crate) is_outdated: &'a dyn Fn() -> bool,
 }
 
+/// Lets a job have several tries running. It must end each that it has got.
+pub(crate) struct Tries<'a, Try, Outcome> {
+    pub(crate) begin: &'a dyn Fn() -> Option<Try>,
+    pub(crate) end: &'a dyn Fn(Outcome),
+}
+
 struct Shared<'a, S> {
     search: &'a mut S,
     tally: Tally,
@@ -74,6 +80,15 @@ impl Driver<'_> {
         &self,
         search: &mut S,
         run: impl Fn(S::Try, &Turn<'_>) -> S::Outcome + Sync,
+        progress: &mut dyn FnMut(&Tally),
+    ) -> anyhow::Result<(Tally, Option<String>)> {
+        self.run_jobs(search, |it, turn, tries| (tries.end)(run(it, turn)), progress)
+    }
+
+    fn run_jobs<S: Search>(
+        &self,
+        search: &mut S,
+        run: impl Fn(S::Try, &Turn<'_>, Tries<'_, S::Try, S::Outcome>) + Sync,
         progress: &mut dyn FnMut(&Tally),
     ) -> anyhow::Result<(Tally, Option<String>)> {
         let (began, is_found) = (Instant::now(), AtomicBool::new(false));
@@ -108,11 +123,13 @@ impl Driver<'_> {
                 // After Ctrl-C, the tries have had a signal already.
                 is_outdated: &|| is_found.load(Relaxed) && !(self.is_interrupted)(),
             };
-            let outcome = run(task, &turn);
-            let mut now = locked();
-            now.end(outcome);
-            is_found.store(now.tally.violated > 0 && !self.keeps_going, Relaxed);
-            job.send(now.tally);
+            let end = &|outcome| {
+                let mut now = locked();
+                now.end(outcome);
+                is_found.store(now.tally.violated > 0 && !self.keeps_going, Relaxed);
+                job.send(now.tally);
+            };
+            run(task, &turn, Tries { begin: &next, end });
         };
         let mut latest = Tally::default();
         let Ok(()) = jobs::run(self.jobs, std::iter::from_fn(next), work, |tally| {
@@ -138,8 +155,19 @@ impl Driver<'_> {
         take: &mut (dyn FnMut(u64, T) -> anyhow::Result<Ending> + Send),
         progress: &mut dyn FnMut(&Tally),
     ) -> anyhow::Result<(Tally, Option<String>)> {
-        let run = |seed, turn: &Turn<'_>| (seed, run(seed, turn));
-        let (mut tally, error) = self.run(&mut Seeds { seeds, take }, run, progress)?;
+        let run = |seed, turn: &Turn<'_>, tries: Tries<'_, _, _>| (tries.end)((seed, run(seed, turn)));
+        self.overlap_seeds(seeds, run, take, progress)
+    }
+
+    /// Likewise, but a job gets one seed and may begin others beside it.
+    pub(crate) fn overlap_seeds<T>(
+        &self,
+        seeds: Range<u64>,
+        run: impl Fn(u64, &Turn<'_>, Tries<'_, u64, (u64, T)>) + Sync,
+        take: &mut (dyn FnMut(u64, T) -> anyhow::Result<Ending> + Send),
+        progress: &mut dyn FnMut(&Tally),
+    ) -> anyhow::Result<(Tally, Option<String>)> {
+        let (mut tally, error) = self.run_jobs(&mut Seeds { seeds, take }, run, progress)?;
         if !self.keeps_going {
             // Seeds beside the first failing one may have failed too. All earlier ones have run, so only the first is always the same.
             let later = tally.violated.saturating_sub(1);

@@ -1,6 +1,6 @@
 //! Runs our own protocols in virtual time, with the workloads, the checker and the reports of real runs.
 //!
-//! - [`Simulation`]: a protocol and its clients. [`scenario_file`] stores one run.
+//! - [`Simulation`]: a protocol and its clients. [`scenario_file`] stores one run, and [`scenario_steps`] tells that of a host.
 //! - [`workload_adapter`]: a workload as the simulator's load. [`store_operations`] and [`bank`] translate its operations.
 //! - [`client_history`], [`fault_events`]: the history of the built-in load, and of the faults.
 //! - [`evidence`]: what the judge is given. [`run_directory`]: one run as a directory, also that of a host. [`diagram`]: its messages.
@@ -14,6 +14,7 @@ pub(crate) mod expected_findings;
 pub(crate) mod fault_events;
 pub(crate) mod run_directory;
 pub(crate) mod scenario_file;
+pub(crate) mod scenario_steps;
 pub(crate) mod store_operations;
 mod workload_adapter;
 
@@ -173,6 +174,7 @@ impl Simulation {
         directory.end(Recording {
             scenario,
             definition: None,
+            transcript: None,
             trace: None,
             events,
             // The protocol's invariants see more than statuses would show.

@@ -112,8 +112,9 @@ impl RunDirectory {
 /// All that a traced run has recorded, on a host or on a built-in protocol.
 pub(crate) struct Recording<'a> {
     pub(crate) scenario: &'a Scenario,
-    /// The text of the definition of a host, and the trace of its nodes if they write one.
+    /// The text of the definition of a host, its transcript, and the trace of its nodes if they write one.
     pub(crate) definition: Option<&'a str>,
+    pub(crate) transcript: Option<&'a str>,
     pub(crate) trace: Option<&'a str>,
     pub(crate) events: Vec<Event>,
     pub(crate) nodes: &'a NodeRecord,
@@ -128,6 +129,9 @@ impl Recording<'_> {
     fn write(mut self, path: &Path) -> anyhow::Result<History> {
         if let Some(definition) = self.definition {
             RunFile::Definition.write(path, definition)?;
+        }
+        if let Some(transcript) = self.transcript {
+            RunFile::Transcript.write(path, transcript)?;
         }
         RunFile::Scenario.write(path, scenario_file::text(self.scenario)?)?;
         let (mut lines, mut fault_lines) = (Vec::new(), Vec::new());

@@ -47,6 +47,7 @@ mod groups;
 mod history_formats;
 mod host_declarations;
 mod host_promises;
+mod host_runs;
 mod hosts;
 mod hunting;
 mod images;

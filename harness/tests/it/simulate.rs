@@ -111,7 +111,7 @@ fn a_simulated_run_is_judged_and_replayed_like_any_other() {
     let again = stored_verdict(&home.path().join("runs/latest"));
     assert_eq!(again["violations"], verdict["violations"]);
     assert!(exits(254, "replay found --times 3").contains("--times is not for a simulated run"));
-    assert!(exits(254, "replay found --until 1s").contains("--until is not for a simulated run"));
+    assert!(exits(254, "replay found --until 1s").contains("--until is not for a built-in protocol"));
 
     // With fixed requests and without the bug, it passes and says what it has left out.
     let file = home.path().join("found/scenario.json");

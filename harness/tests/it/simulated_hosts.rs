@@ -62,7 +62,7 @@ impl Sample {
         json(&self.exits(code, &format!("simulate toy/toy.toml --json {options}")))
     }
 
-    fn run_of(&self, finding: &Value) -> PathBuf {
+    pub(crate) fn run_of(&self, finding: &Value) -> PathBuf {
         self.0.path().join(finding["cases"][0]["run"].as_str().unwrap())
     }
 }
@@ -264,6 +264,11 @@ fn a_host_that_does_not_repeat_is_named_and_its_failing_run_is_kept() {
     ]);
     let found = sample.simulate(1, "--seeds 10 --variable sync=0");
     assert!(found["unrepeated_seed"].is_u64(), "{found}");
+    assert_eq!(
+        found["warnings"].to_string().matches("`send ").count(),
+        2,
+        "{found}"
+    );
     assert_eq!(found["groups"][0]["cases"][0]["shrank"], "not-repeated");
     assert_eq!(
         stored_verdict(&sample.run_of(&found["groups"][0]))["verdict"],

@@ -70,6 +70,8 @@ pub struct Attachments {
     pub original: Option<Repeats>,
     pub small: Option<Repeats>,
     pub programs: Vec<Program>,
+    /// The command of the host, if the run was simulated. The archive then repeats it by its transcript.
+    pub host: Option<String>,
     /// The text of the definition.
     pub definition: Option<String>,
     /// The path in the archive and the text of each file of diagnostics.
@@ -110,7 +112,7 @@ fn render(run: &Report<'_>, attached: &Attachments, lines: usize) -> String {
     repeat(&mut out, attached, lines / 8);
     out.push_str("## What happened\n\n");
     let is_kept = run.cause_files.cause.is_some() || run.summary.facts.shrunk_steps.is_some();
-    if attached.schedule.is_shrunk && !is_kept {
+    if attached.schedule.is_shrunk && !is_kept && attached.host.is_none() {
         paragraph(
             &mut out,
             "This section and the following describe the original run, whose plan is run/plan.toml.",
@@ -118,6 +120,10 @@ fn render(run: &Report<'_>, attached: &Attachments, lines: usize) -> String {
     }
     paragraph(&mut out, &headline.whole());
     paragraph(&mut out, &run.summary.weakness().unwrap_or_default());
+    // A real node has its stack trace in its log.
+    if let Some((_, stack)) = run.stack().filter(|_| attached.host.is_some() && lines > 0) {
+        code(&mut out, "text", stack);
+    }
     cause(&mut out, run, lines / 2);
     if let Some((check, anomaly)) = run.anomalies().next() {
         describe(&mut out, run, check, anomaly);
@@ -195,12 +201,22 @@ fn overview(out: &mut String, run: &Report<'_>, attached: &Attachments) {
         let promises = summary.checks.iter().map(promise);
         promises.for_each(|promise| item("Checked promise", &promise));
     }
-    item("Rate", &rate(attached));
-    let tool = "which runs clients against real nodes while it injects faults, and checks their history";
-    let day = summary.started.get(..10).unwrap_or_default();
+    let tool = match attached.host {
+        Some(_) => {
+            "which runs the library on a simulated network and disks, injects faults, and checks its steps"
+                .to_owned()
+        }
+        None => {
+            item("Rate", &rate(attached));
+            let day = summary.started.get(..10).unwrap_or_default();
+            format!(
+                "which runs clients against real nodes while it injects faults, and checks their history; on {day}"
+            )
+        }
+    };
     item(
         "Found by",
-        &format!("Partita {}, {tool}; on {day}", attached.partita_version),
+        &format!("Partita {}, {tool}", attached.partita_version),
     );
     out.push('\n');
 }
@@ -247,12 +263,21 @@ fn repeat(out: &mut String, attached: &Attachments, most: usize) {
         archive, schedule, ..
     } = attached;
     out.push_str("## How to repeat it\n\n");
-    paragraph(
-        out,
-        "On Linux, with partita on the PATH and the attached archive in an empty folder. It makes up to ten runs:",
-    );
-    let command = format!("tar xzf {archive}.tar.gz && sh {archive}/repeat.sh");
-    code(out, "sh", &command);
+    let (how, command) = match &attached.host {
+        Some(host) => (
+            "The attached archive has all inputs of the nodes, and all that they did. This gives those inputs to the host, which is the program that holds the nodes. It needs no Partita, and is one process:",
+            format!(
+                "sed -n 's/^> //p' {archive}/run/{} | PARTITA_HOST=1 {host}",
+                RunFile::Transcript.name()
+            ),
+        ),
+        None => (
+            "On Linux, with partita on the PATH and the attached archive in an empty folder. It makes up to ten runs:",
+            format!("sh {archive}/repeat.sh"),
+        ),
+    };
+    paragraph(out, how);
+    code(out, "sh", &format!("tar xzf {archive}.tar.gz && {command}"));
     let missing = attached
         .programs
         .iter()
@@ -283,7 +308,11 @@ fn repeat(out: &mut String, attached: &Attachments, most: usize) {
         out.push('\n');
     }
     if let Some(more @ 1..) = schedule.faults.len().checked_sub(most) {
-        paragraph(out, &format!("{more} more are in plan.toml."));
+        let file = attached
+            .host
+            .as_ref()
+            .map_or(RunFile::Plan, |_| RunFile::Scenario);
+        paragraph(out, &format!("{more} more are in {}.", file.name()));
     }
 }
 
@@ -397,10 +426,11 @@ fn programs(out: &mut String, attached: &Attachments, most: usize) {
     });
     table(out, "| file | where | bytes | SHA-256 |\n|---|---|--:|---|", rows);
     if let Some(definition) = attached.definition.as_ref().filter(|_| most > 0) {
-        paragraph(
-            out,
-            "The definition says how nodes are started, and what clients send.",
+        let told = attached.host.as_ref().map_or(
+            "how nodes are started, and what clients send",
+            |_| "what the nodes promise, and which settings they have",
         );
+        paragraph(out, &format!("The definition says {told}."));
         folded(out, RunFile::Definition.name(), "toml", definition, most / 2);
     }
 }

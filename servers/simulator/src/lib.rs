@@ -4,7 +4,7 @@
 //! [`simulate`] runs a cluster with clients and faults until the time is over or a property is violated. The same seed
 //! gives the same run, as its fingerprint ([`Report::trace`]) shows. After the faults are healed the cluster must serve
 //! clients again; that is the property "progress". To test a protocol of your own, start with [`find_failure_guided`].
-//! [`simulate_host`] runs the same simulator on the nodes of another program.
+//! A [`HostSimulation`] runs the same simulator on the nodes of another program.
 //!
 //! Each module uses only those above it:
 //!
@@ -53,6 +53,7 @@ pub use baseline_conditions::Stress;
 pub use host::forgetting::remembers_through_crash;
 pub use host::node_log::{NodeEntry, Seen};
 pub use host::piped::{Call, CallOutcome, FailedAssertion, Pipe};
+pub use host::transcript::{Difference, Transcript};
 pub use host_scenario::{Absence, HostScenario, Shown};
 pub use invariants::{Invariant, Observed};
 pub use load::{ClientEvent, ClientEventKind, ClientRequest, ClientResponse, Lists, Load, Registers};
@@ -65,7 +66,7 @@ pub use run_result::{Counts, Report, Violation};
 pub use scenario::Scenario;
 pub use seed_search::{Failure, find_failure, find_failure_guided};
 pub use simulation::{
-    FaultRecord, HostPromises, HostRun, HostSettings, Overrides, Phase, Recorded, is_ruled_out, simulate,
-    simulate_host, simulate_with,
+    FaultRecord, HostPromises, HostRun, HostSettings, HostSimulation, Overrides, Phase, Recorded,
+    is_ruled_out, simulate, simulate_with,
 };
 pub use trace::{EventKind, TraceEvent};

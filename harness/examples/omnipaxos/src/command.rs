@@ -6,7 +6,7 @@ use omnipaxos::storage::{Entry, Snapshot};
 use partita_host::Lists;
 use serde::{Deserialize, Serialize};
 
-/// OmniPaxos asks the type whether it uses snapshots, so the answer is the same for all nodes of a process.
+/// OmniPaxos asks the type whether it uses snapshots, so each node sets this before it works.
 static USES_SNAPSHOTS: AtomicBool = AtomicBool::new(false);
 
 pub fn use_snapshots(is_on: bool) {

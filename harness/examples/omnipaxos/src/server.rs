@@ -17,6 +17,7 @@ use crate::{trace, workarounds};
 /// The variables that the server itself acts on. `cluster.toml` explains them.
 struct Options {
     forward: bool,
+    uses_snapshots: bool,
     shares_snapshots: bool,
     snapshot_interval: usize,
     merge_deltas: bool,
@@ -40,7 +41,7 @@ pub struct Server {
 }
 
 impl Node for Server {
-    const COMMANDS: &[&str] = &["transfer", "snapshot"];
+    const COMMANDS: &[&str] = &["transfer", "snapshot", "run"];
 
     fn start(io: Io) -> Self {
         // OmniPaxos assumes sessions: a link may break and lose messages, but neither reorders nor repeats them.
@@ -50,6 +51,7 @@ impl Node for Server {
         let mut server = Self {
             options: Options {
                 forward: io.is_on("forward"),
+                uses_snapshots: snapshots != "none",
                 shares_snapshots: snapshots == "shared",
                 snapshot_interval: io.variable("snapshot_interval"),
                 merge_deltas: io.is_on("merge_deltas"),
@@ -74,6 +76,7 @@ impl Node for Server {
     }
 
     fn step(&mut self, inputs: Vec<Input>) {
+        command::use_snapshots(self.options.uses_snapshots);
         for input in inputs {
             match input {
                 Input::Tick => self.tick(),

@@ -41,7 +41,7 @@ pub struct Replica {
 
 impl Node for Replica {
     const COMMANDS: &[&str] = &[
-        "voter", "learner", "demote", "remove", "change", "transfer", "snapshot",
+        "voter", "learner", "demote", "remove", "change", "transfer", "snapshot", "run",
     ];
 
     fn start(io: Io) -> Self {

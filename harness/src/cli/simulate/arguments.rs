@@ -38,6 +38,9 @@ pub(in crate::cli) struct Arguments {
     /// For a definition: how long to shrink each new finding; all together get three times that [default: 20s]
     #[arg(long, value_name = "TIME", value_parser = units::duration)]
     pub(super) shrink_time: Option<Duration>,
+    /// For a definition: wait for the host however long it takes, so that a debugger can hold it
+    #[arg(long)]
+    pub(super) debugger: bool,
     /// Number of seeds [default: 1000; for a definition, as many as a --time-budget allows]
     #[arg(long, conflicts_with_all = ["seed", "scenario"])]
     seeds: Option<u64>,
@@ -216,6 +219,7 @@ impl Arguments {
             run_options,
             variables,
             shrink_time,
+            debugger,
             scenario,
             spares,
             clients,
@@ -238,6 +242,7 @@ impl Arguments {
             ),
             ("--variable", !variables.is_empty(), &[Host]),
             ("--shrink-time", shrink_time.is_some(), &[Host]),
+            ("--debugger", *debugger, &[Host]),
             ("--scenario", scenario.is_some(), &[Protocol, Host]),
             ("--concurrency", clients.is_some(), &[Protocol, Maelstrom]),
             ("--faulty", faulty.is_some(), &[Protocol, Maelstrom]),
@@ -264,8 +269,8 @@ impl Arguments {
     /// How many seeds to run; `None` if only the time ends the search.
     fn count(&self) -> Option<u64> {
         let is_timed = self.time_limit.is_some() && partita_targets::is_definition(&self.protocol);
-        self.seed
-            .map(|_| 1)
+        (self.seed.is_some() || self.scenario.is_some())
+            .then_some(1)
             .or(self.seeds)
             .or((!is_timed).then_some(SEEDS))
     }

@@ -16,8 +16,8 @@ use super::arguments::{Arguments, Subject};
 use crate::cli::{Failure, last_run, print, print_json, say};
 use crate::results::listing::Listing;
 use crate::run::progress::{OnInterrupt, Progress};
+use crate::search::host::runner::Runner;
 use crate::search::host::search::{HostSearch, Totals};
-use crate::search::host::seed::Runner;
 use crate::search::host::{Hosted, claims, store};
 use crate::simulate::run_directory::RunDirectory;
 use crate::simulate::scenario_file;
@@ -111,7 +111,8 @@ pub(super) fn main(arguments: &Arguments) -> Result<Verdict, Failure> {
 /// The definition, and the scenario if one was given.
 fn read(arguments: &Arguments) -> anyhow::Result<(Hosted, Option<Scenario>)> {
     arguments.refuse_others(Subject::Host)?;
-    let hosted = Hosted::required(&arguments.protocol, arguments.nodes, &arguments.variables)?;
+    let mut hosted = Hosted::required(&arguments.protocol, arguments.nodes, &arguments.variables)?;
+    hosted.is_debugged = arguments.debugger;
     let Some(scenario) = arguments
         .scenario
         .as_deref()
@@ -212,7 +213,7 @@ impl SearchOutcome<'_> {
             "protocol": arguments.protocol,
             "seeds": totals.tally.finished,
             "groups": self.findings.json(),
-            "counts": {"elections": totals.elections, "ok_operations": totals.operations},
+            "counts": {"elections": totals.elections, "ok_operations": totals.operations, "delivered_messages": totals.deliveries},
             "faults": totals.faults,
             "invariants": totals.checked,
             "not_tested": totals.gaps(),
@@ -220,7 +221,7 @@ impl SearchOutcome<'_> {
             "test_seconds": totals.time_of_tests.as_secs_f64(),
             "warnings": totals.warnings(),
             "shifted": totals.shifted,
-            "unrepeated_seed": totals.unrepeated,
+            "unrepeated_seed": totals.unrepeated.as_ref().map(|it| it.seed),
             "cluster_seconds": totals.virtual_us as f64 / 1e6,
             "wall_seconds": totals.tally.wall.as_secs_f64(),
             "processor_seconds": self.processor_seconds,

@@ -11,6 +11,7 @@
 //! ```
 
 mod archive;
+mod of_host;
 mod placeholders;
 mod portable_plan;
 mod programs;
@@ -71,6 +72,9 @@ pub(crate) struct Written {
 pub(crate) fn write(run: &Report<'_>, into: &Path) -> Result<Written, Failure> {
     let directory = run.directory.canonicalize().context("can't find the run")?;
     refuse_unfit(run, &directory)?;
+    if RunFile::Transcript.is_in(&directory) {
+        return of_host::write(run, &directory, into);
+    }
     // The user may name either of the two runs.
     let parent = directory
         .parent()
@@ -95,17 +99,7 @@ pub(crate) fn write(run: &Report<'_>, into: &Path) -> Result<Written, Failure> {
 
 /// Tells the run in `directory`. The one in `found` has the checksums and the results of shrinking, and may be the same.
 fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) -> Result<Written, Failure> {
-    fs::create_dir_all(into)
-        .map_err(|error| usage!("--bug-report: `{}` can't be made: {error}", into.display()))?;
-    let claimed = output::numbered(&name(run), |name| {
-        let claim = |extension, kind| Output::claim(&into.join(format!("{name}.{extension}")), kind, &[]);
-        Ok((
-            name.to_owned(),
-            claim("md", Kind::BugReport)?,
-            claim("tar.gz", Kind::Archive)?,
-        ))
-    });
-    let (name, page_file, archive) = claimed.map_err(Failure::Usage)?;
+    let (name, page_file, archive) = claim(run, into)?;
     let at = |name: &str| Some(directory.join(name)).filter(|path| path.exists());
     let result = |name: &str| Some(found.join(name)).filter(|path| path.exists());
     let read = || -> anyhow::Result<_> {
@@ -160,6 +154,7 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
             .definition
             .as_ref()
             .map(|it| secrets.hide(it).lines().map(|line| mask(line) + "\n").collect()),
+        host: None,
         diagnostics,
         caveats: smallest.caveats().into_iter().chain(programs.caveats()).collect(),
         private_paths,
@@ -240,6 +235,21 @@ fn write_about(run: &Report<'_>, directory: &Path, found: &Path, into: &Path) ->
     })
 }
 
+/// The name of the report, and the files of its page and its archive.
+fn claim(run: &Report<'_>, into: &Path) -> Result<(String, Output, Output), Failure> {
+    fs::create_dir_all(into)
+        .map_err(|error| usage!("--bug-report: `{}` can't be made: {error}", into.display()))?;
+    let claimed = output::numbered(&name(run), |name| {
+        let claim = |extension, kind| Output::claim(&into.join(format!("{name}.{extension}")), kind, &[]);
+        Ok((
+            name.to_owned(),
+            claim("md", Kind::BugReport)?,
+            claim("tar.gz", Kind::Archive)?,
+        ))
+    });
+    claimed.map_err(Failure::Usage)
+}
+
 /// The secrets in one of the user's files. In a program, the word after `token =` is code, so only its keys count.
 fn secrets_in(path: &Path) -> Vec<Secret> {
     const SETTINGS: [&str; 10] = [
@@ -265,9 +275,10 @@ fn secrets_in(path: &Path) -> Vec<Secret> {
 }
 
 fn refuse_unfit(run: &Report<'_>, directory: &Path) -> Result<(), Failure> {
-    let why = if RunFile::Scenario.is_in(directory) {
+    let is_of_host = RunFile::Transcript.is_in(directory);
+    let why = if RunFile::Scenario.is_in(directory) && !is_of_host {
         "is a simulated run; send its scenario.json, which repeats it exactly"
-    } else if !RunFile::Plan.of(directory).is_file() {
+    } else if !RunFile::Plan.of(directory).is_file() && !is_of_host {
         "has no plan.toml, so nothing could repeat it"
     } else if !run.judged {
         "was ended before it had a verdict; repeat it with `partita replay`"

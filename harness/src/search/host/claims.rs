@@ -13,7 +13,8 @@ use serde::Serialize;
 
 use super::Hosted;
 use super::had::Had;
-use super::seed::{Further, Judged, Runner};
+use super::runner::Runner;
+use super::seed::{Further, Judged};
 use crate::run::lock;
 use crate::text::units::counted;
 use crate::triage::Case;

@@ -210,6 +210,10 @@ pub(super) fn of_run(
         None => evidence,
     };
     evidence = with_assertions(evidence, run);
+    evidence.run.facts.stack = crash
+        .as_ref()
+        .map(|it| it.stack.clone())
+        .filter(|it| !it.is_empty());
     evidence.exits.crashes = unasked_exits(run).into_iter().chain(crash).collect();
     evidence.results.not_exercised.extend(run.sole_leader.map(|it| {
         format!("no node but {it} has ever tried to lead, so no failover was tested. If the leader is never replaced, write fixed_leader = true under [status]")

@@ -1,22 +1,25 @@
 //! Searches a user's host for violations in the simulator.
 //!
 //! - [`Hosted`]: the definition, and what each seed draws from it. [`promises`]: what it is held to. [`process`], [`pipes`]: its program.
-//! - [`seed`]: runs one scenario, and has it judged. [`evidence`], [`node_record`], [`conditions`]: what the judge is given.
+//! - [`runner`]: makes runs, and [`lanes`] several at a time.
+//! - [`seed`]: one run with its verdict. [`evidence`], [`node_record`], [`conditions`]: what the judge is given.
 //! - [`reached`]: whether the seeds together have earned a pass.
 //! - [`search`]: many seeds, on all cores. [`shrink`]: the smallest scenario of a finding. [`store`]: a run as a directory.
 //! - [`had`]: what a run had that a violation may need. [`trigger`]: which of that it does need.
 //! - [`claims`]: tests the suppressions. [`shifted`]: looks for a finding whose scenario goes differently now.
-//! - [`tested`]: the seeds that count as tries of a finding.
+//! - [`tested`]: the seeds that count as tries of a finding. [`until`]: a run at one moment.
 
 pub(crate) mod claims;
 mod conditions;
 mod evidence;
 mod had;
+mod lanes;
 mod node_record;
 mod pipes;
 mod process;
 pub(crate) mod promises;
 mod reached;
+pub(crate) mod runner;
 pub(crate) mod search;
 pub(crate) mod seed;
 mod shifted;
@@ -24,6 +27,7 @@ pub(crate) mod shrink;
 pub(crate) mod store;
 mod tested;
 mod trigger;
+pub(crate) mod until;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -86,6 +90,8 @@ pub(crate) struct Hosted {
     /// What the options of a hunt promise in place of the definition.
     pub(crate) max_outage_ms: Option<u64>,
     pub(crate) consistency: Option<Consistency>,
+    /// Whether a debugger may hold its process for any time.
+    pub(crate) is_debugged: bool,
 }
 
 impl Hosted {
@@ -144,6 +150,7 @@ impl Hosted {
             given: values,
             max_outage_ms: None,
             consistency: None,
+            is_debugged: false,
         }))
     }
 

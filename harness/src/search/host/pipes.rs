@@ -1,7 +1,7 @@
 //! The standard input and output of a host. Commands are written while effects are read, since a host may fill its output before it has read
 //! a whole batch.
 
-use std::io::{self, Read, Write as _};
+use std::io::{self, Read as _, Write as _};
 use std::os::fd::AsFd;
 use std::process::{Child, ChildStdin, ChildStdout, ExitStatus};
 use std::time::{Duration, Instant};
@@ -24,6 +24,8 @@ const LOOP_MIN: Duration = Duration::from_secs(5);
 const END_LIMIT: Duration = Duration::from_secs(3);
 
 const REST_BYTES_MAX: usize = 1 << 20;
+/// How much is read at once.
+const CHUNK_BYTES: usize = 1 << 14;
 
 /// Why a host has not ended its batch in time.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -40,6 +42,9 @@ pub(super) struct Pipes {
     /// The commands of the batch, and how many of their bytes the host has.
     commands: Vec<u8>,
     written: usize,
+    /// What it has written, and how much of that is taken.
+    effects: Vec<u8>,
+    taken: usize,
     time_left: Duration,
     /// The processor time of the host when it was first overdue, and at the last look.
     watched: Option<(Duration, Duration)>,
@@ -57,6 +62,8 @@ impl Pipes {
             output,
             commands: Vec::new(),
             written: 0,
+            effects: Vec::new(),
+            taken: 0,
             time_left: Duration::ZERO,
             watched: None,
             overdue: None,
@@ -68,6 +75,39 @@ impl Pipes {
         commands.as_bytes().clone_into(&mut self.commands);
         (self.written, self.time_left, self.watched) = (0, limit, None);
         self.write_some();
+    }
+
+    pub(super) fn commands(&self) -> &[u8] {
+        &self.commands
+    }
+
+    /// The output up to the end of a line that `find_end` picks among whole lines, and whether there is such an end. Otherwise it is all
+    /// that has come in time, or at least `bytes_max` of it.
+    pub(super) fn read_to(
+        &mut self,
+        find_end: fn(&[u8]) -> Option<usize>,
+        bytes_max: usize,
+    ) -> io::Result<(&[u8], bool)> {
+        let mut end = find_end(&self.effects[self.taken..]);
+        if end.is_none() {
+            self.effects.drain(..std::mem::take(&mut self.taken));
+        }
+        let mut searched = 0;
+        while end.is_none() && self.effects.len() < bytes_max {
+            let mut chunk = [0; CHUNK_BYTES];
+            let count = self.read(&mut chunk)?;
+            if count == 0 {
+                break;
+            }
+            self.effects.extend_from_slice(&chunk[..count]);
+            if let Some(last) = memchr::memrchr(b'\n', &chunk[..count]) {
+                end = find_end(&self.effects[searched..]).map(|it| searched + it);
+                searched = self.effects.len() - count + last + 1;
+            }
+        }
+        let start = self.taken;
+        self.taken = end.map_or(self.effects.len(), |it| start + it);
+        Ok((&self.effects[start..self.taken], end.is_some()))
     }
 
     /// Decides what a host does whose time is over, or gives it more.
@@ -145,9 +185,8 @@ impl Pipes {
         }
         Ok(has_output)
     }
-}
 
-impl Read for Pipes {
+    /// Returns 0 if the host has ended, or is overdue.
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.overdue.is_none() {
             if self.wait(INTERVAL_MS)? {

@@ -1,7 +1,7 @@
 //! The process of a host, as the simulator's [`Pipe`].
 
 use std::fs::File;
-use std::io::{BufRead, BufReader, Read, Seek, SeekFrom};
+use std::io::{Read, Seek, SeekFrom};
 use std::os::unix::process::ExitStatusExt as _;
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
@@ -21,6 +21,8 @@ const VERSION: &str = "1";
 pub(crate) const OPTIONAL_COMMANDS: [&str; 10] = [
     "tick", "stop", "kill", "voter", "learner", "demote", "remove", "change", "transfer", "snapshot",
 ];
+/// A host that lists this command holds several runs. That changes nothing about what is tested.
+pub(super) const RUN: &str = "run";
 /// How long a host gets to print its stacks, and how many lines of the running one are kept.
 const STACK_LIMIT: Duration = Duration::from_secs(2);
 const STACK_LINES_MAX: usize = 24;
@@ -28,13 +30,14 @@ const STACK_LINES_MAX: usize = 24;
 const BATCH_SECONDS: u64 = 10;
 const START_SECONDS: u64 = 300;
 /// The most that the effects of one batch may have, and the most that is read of the standard error.
-const BATCH_BYTES_MAX: u64 = 64 << 20;
+const BATCH_BYTES_MAX: usize = 64 << 20;
 const ERRORS_BYTES_MAX: u64 = 1 << 20;
 /// How many characters of a line or a batch are quoted.
 const QUOTE_MAX: usize = 300;
 
 pub(super) struct Process {
-    pipes: BufReader<Pipes>,
+    pipes: Pipes,
+    batch_limit: Duration,
     /// Ends the host and all that it has started.
     group: TiedGroup,
     /// Its standard error since the run began.
@@ -55,13 +58,16 @@ pub(super) enum End {
 }
 
 impl Process {
-    /// Starts the host, and reads its first line.
-    pub(super) fn start(host: &Host) -> anyhow::Result<Process> {
+    /// Starts the host, and reads its first line. One that `is_debugged` may take any time for a batch.
+    pub(super) fn start(host: &Host, is_debugged: bool) -> anyhow::Result<Process> {
         let (mut process, mut line) = Process::spawn(host)?;
         if line.is_empty() && process.status().is_some_and(is_from_outside) {
             (process, line) = Process::spawn(host)?;
         }
         process.greet(&host.command[0], &line)?;
+        if is_debugged {
+            process.batch_limit = Duration::MAX;
+        }
         Ok(process)
     }
 
@@ -93,18 +99,16 @@ impl Process {
             anyhow!("the host `{program}` can't be started in `{folder}`: {error}; build it, or correct [host] command")
         })?;
         let mut process = Process {
-            pipes: BufReader::with_capacity(1 << 16, Pipes::of(child)?),
+            pipes: Pipes::of(child)?,
+            batch_limit: Duration::from_secs(BATCH_SECONDS),
             group,
             errors,
             commands: Vec::new(),
             complaint: None,
         };
-        process
-            .pipes
-            .get_mut()
-            .send("", Duration::from_secs(START_SECONDS));
-        let mut line = String::new();
-        process.read_line(&mut line, QUOTE_MAX as u64);
+        process.pipes.send("", Duration::from_secs(START_SECONDS));
+        let (line, _) = process.pipes.read_to(end_of_line, QUOTE_MAX)?;
+        let line = String::from_utf8_lossy(&line[..line.len().min(QUOTE_MAX)]).into_owned();
         Ok((process, line))
     }
 
@@ -130,10 +134,10 @@ impl Process {
         if let Some(other) = self
             .commands
             .iter()
-            .find(|it| !OPTIONAL_COMMANDS.contains(&it.as_str()))
+            .find(|it| *it != RUN && !OPTIONAL_COMMANDS.contains(&it.as_str()))
         {
             bail!(
-                "the host `{program}` lists the command `{}`; the optional commands are: {}",
+                "the host `{program}` lists the command `{}`; the optional commands are: {}, {RUN}",
                 printable(other),
                 OPTIONAL_COMMANDS.join(", ")
             );
@@ -156,23 +160,55 @@ impl Process {
         partita_secrets::hide(&String::from_utf8_lossy(&bytes)).into_owned()
     }
 
-    /// Appends a line of at most so many bytes. Returns whether it is whole.
-    fn read_line(&mut self, text: &mut String, bytes_max: u64) -> bool {
-        match (&mut self.pipes).take(bytes_max).read_line(text) {
-            Ok(length) => length > 0 && text.ends_with('\n'),
-            Err(error) => {
-                self.complaint = Some(format!("wrote a line that can't be read: {error}"));
-                false
-            }
+    /// Begins to write one batch, or several.
+    pub(super) fn send(&mut self, commands: &str) {
+        self.pipes.send(commands, self.batch_limit);
+    }
+
+    /// Appends the effects of the next batch, as [`Pipe::exchange`] does.
+    pub(super) fn receive(&mut self, effects: &mut String) -> bool {
+        let read = self.read_batch(effects);
+        // The simulator cuts what it keeps of a line.
+        if let std::borrow::Cow::Owned(hidden) = partita_secrets::hide(effects) {
+            *effects = hidden;
+        }
+        let is_done = matches!(read, Ok(true));
+        self.complaint = read.err().map(|it| it.to_string());
+        if !is_done && self.pipes.overdue == Some(Overdue::Waits) {
+            let commands = String::from_utf8_lossy(self.pipes.commands());
+            let batch = commands.lines().filter(|it| !it.starts_with("begin "));
+            let batch = shortened(&Vec::from_iter(batch).join("; "), QUOTE_MAX);
+            self.complaint = Some(format!(
+                "hangs: {BATCH_SECONDS} s after `{batch}` it had not written `done` and flushed its output. If a debugger holds it, give `partita simulate` the option --debugger"
+            ));
+        }
+        is_done
+    }
+
+    /// Returns whether the batch is whole.
+    fn read_batch(&mut self, effects: &mut String) -> anyhow::Result<bool> {
+        let unreadable = |error: &dyn std::fmt::Display| anyhow!("wrote a line that can't be read: {error}");
+        let read = self.pipes.read_to(end_of_batch, BATCH_BYTES_MAX);
+        let (bytes, is_done) = read.map_err(|it| unreadable(&it))?;
+        let checked = str::from_utf8(bytes);
+        let text = checked.unwrap_or_else(|_| bytes.utf8_chunks().next().map_or("", |it| it.valid()));
+        effects.push_str(&text[..text.rfind('\n').map_or(0, |it| it + 1)]);
+        if !is_done && bytes.len() >= BATCH_BYTES_MAX {
+            bail!("wrote {} MiB for one batch, and no `done`", BATCH_BYTES_MAX >> 20);
+        }
+        match checked {
+            // A host may end within a character.
+            Err(error) if error.error_len().is_some() => Err(unreadable(&error)),
+            _ => Ok(is_done),
         }
     }
 
     /// Says why an exchange has failed.
     pub(super) fn end(mut self) -> End {
-        if self.pipes.get_ref().overdue == Some(Overdue::Loops) {
+        if self.pipes.overdue == Some(Overdue::Loops) {
             // Go and Python print their stacks to the standard error, and Java to the standard output.
             let _ = self.group.signal(Signal::SIGQUIT);
-            let output = self.pipes.get_mut().rest(STACK_LIMIT);
+            let output = self.pipes.rest(STACK_LIMIT);
             let output = partita_secrets::hide(&String::from_utf8_lossy(&output)).into_owned();
             return End::Looped(running_stack(&format!("{}\n\n{output}", self.errors())));
         }
@@ -189,7 +225,7 @@ impl Process {
     fn status(&mut self) -> Option<ExitStatus> {
         let began = Instant::now();
         loop {
-            let status = self.pipes.get_mut().status();
+            let status = self.pipes.status();
             if status.is_some() || began.elapsed().as_secs() >= BATCH_SECONDS {
                 return status;
             }
@@ -233,34 +269,22 @@ fn last_words(errors: &str) -> String {
     })
 }
 
+fn end_of_line(bytes: &[u8]) -> Option<usize> {
+    memchr::memchr(b'\n', bytes).map(|it| it + 1)
+}
+
+/// Where the first line `done` ends.
+fn end_of_batch(bytes: &[u8]) -> Option<usize> {
+    let mut start = 0;
+    memchr::memchr_iter(b'\n', bytes).map(|it| it + 1).find(|&end| {
+        let line = &bytes[std::mem::replace(&mut start, end)..end];
+        line.starts_with(b"done") && line.trim_ascii_end() == b"done"
+    })
+}
+
 impl Pipe for Process {
     fn exchange(&mut self, commands: &str, effects: &mut String) -> bool {
-        (self.pipes.get_mut()).send(commands, Duration::from_secs(BATCH_SECONDS));
-        let is_done = loop {
-            let start = effects.len();
-            if !self.read_line(effects, BATCH_BYTES_MAX.saturating_sub(start as u64)) {
-                if effects.len() as u64 >= BATCH_BYTES_MAX {
-                    let mebibytes = BATCH_BYTES_MAX >> 20;
-                    self.complaint = Some(format!("wrote {mebibytes} MiB for one batch, and no `done`"));
-                }
-                effects.truncate(start);
-                break false;
-            }
-            if effects[start..].trim_end() == "done" {
-                break true;
-            }
-        };
-        // The simulator cuts what it keeps of a line.
-        if let std::borrow::Cow::Owned(hidden) = partita_secrets::hide(effects) {
-            *effects = hidden;
-        }
-        if !is_done && self.pipes.get_ref().overdue == Some(Overdue::Waits) {
-            let batch = commands.lines().filter(|it| !it.starts_with("begin "));
-            let batch = shortened(&Vec::from_iter(batch).join("; "), QUOTE_MAX);
-            self.complaint = Some(format!(
-                "hangs: {BATCH_SECONDS} s after `{batch}` it had not written `done` and flushed its output"
-            ));
-        }
-        is_done
+        self.send(commands);
+        self.receive(effects)
     }
 }

@@ -12,7 +12,8 @@ use partita_targets::ways::{Treatment, Way};
 use super::Hosted;
 use super::process::OPTIONAL_COMMANDS;
 use super::promises::OUTAGE_MS_MIN;
-use super::seed::{Judged, Runner};
+use super::runner::Runner;
+use super::seed::Judged;
 
 /// Under dense faults some seeds serve nothing. If fewer than one in so many do, the search has not tested what it seems to.
 const SERVING_ONE_IN: u64 = 4;

@@ -1,33 +1,32 @@
-//! Runs many seeds of a host, and counts their findings. [`examples`] stores a run of each.
+//! Runs many seeds of a host, and counts their findings. A [`job`] makes the runs, and [`examples`] stores a run of each.
 
 mod examples;
+mod job;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
+use std::sync::atomic::AtomicBool;
 use std::time::{Duration, Instant};
 
 use partita_checker::Verdict;
 use partita_history::printable;
-use partita_simulator::{CallOutcome, Phase, Scenario};
+use partita_simulator::{CallOutcome, Difference, Phase, Scenario};
 use partita_stored_run::CheckKind;
 
 use self::examples::Examples;
+use self::job::{Jobs, Tried};
+use super::Hosted;
 use super::claims::{self, Claim, Claims};
 use super::reached::Reached;
-use super::seed::{Further, Judged, Runner};
+use super::seed::Judged;
 use super::tested::Tested;
-use super::{Hosted, shifted};
 use crate::os::jobs;
-use crate::search::driver::{Driver, Turn};
+use crate::search::driver::{Driver, Tries, Turn};
 use crate::search::tally::{Ending, Summary, Tally};
 use crate::text::units::counted;
 use crate::triage::{Case, are_known};
-
-/// How many of the first seeds run twice, to see whether the host repeats them.
-const REPEATED_SEEDS: u64 = 4;
 
 pub(crate) struct HostSearch<'a> {
     pub(crate) hosted: &'a Hosted,
@@ -52,14 +51,10 @@ pub(crate) struct Searched {
     examples: Examples,
 }
 
-/// A seed or a stored scenario, with the runs that it has led to.
-struct Tried {
-    judged: Judged,
-    cases: Vec<Case>,
-    /// Whether the host did something else the second time.
-    differs: bool,
-    further: Vec<Further>,
-    warning: Option<String>,
+/// A seed in which the host did something else the second time.
+pub(crate) struct Unrepeated {
+    pub(crate) seed: u64,
+    difference: Option<Difference>,
 }
 
 /// What the seeds have done and found.
@@ -70,6 +65,8 @@ pub(crate) struct Totals {
     /// The changes of the leader.
     pub(crate) elections: u64,
     pub(crate) operations: u64,
+    /// The messages that have reached a node.
+    pub(crate) deliveries: u64,
     pub(crate) virtual_us: u64,
     /// By name, those that took effect.
     pub(crate) faults: BTreeMap<String, u64>,
@@ -83,7 +80,7 @@ pub(crate) struct Totals {
     /// For each stored scenario that went differently and has not led to its finding: what that is worth.
     pub(crate) shifted: Vec<String>,
     /// The first seed in which the host did something else the second time.
-    pub(crate) unrepeated: Option<u64>,
+    pub(crate) unrepeated: Option<Unrepeated>,
     /// The first seed that can't be judged, and the first that did too little, each with its reason.
     unjudged: Option<String>,
     too_little: Option<String>,
@@ -105,56 +102,25 @@ impl HostSearch<'_> {
             tested: Tested::default(),
             examples: Examples::new(),
         };
-        let runners = Vec::from_iter((0..self.driver.jobs).map(|_| Mutex::new(None)));
-        // A run that can't be repeated for its report must have its messages and logs at once.
-        let is_fickle = AtomicBool::new(false);
-        let (stored, keep_to_processor) = (self.scenarios.len() as u64, jobs::own_processors());
-        let (claims, began) = (Claims::default(), Instant::now());
-        let is_past = |part: u32| {
-            (self.driver.is_interrupted)() || self.driver.time.is_some_and(|it| began.elapsed() >= it / part)
+        let jobs = Jobs {
+            search: self,
+            claims: Claims::default(),
+            began: Instant::now(),
+            is_fickle: AtomicBool::new(false),
+            repeated: Mutex::default(),
         };
-        let run = |number: u64, turn: &Turn<'_>| {
-            let mut runner = runners[turn.job].lock().unwrap_or_else(PoisonError::into_inner);
-            let runner = runner.get_or_insert_with(|| {
-                // The host inherits that. Two processes that take turns are much faster on one processor.
-                keep_to_processor(turn.job);
-                Runner::new(self.hosted)
-            });
-            let (traced, scenario) = (is_fickle.load(Relaxed), self.scenarios.get(number as usize));
-            let start = Instant::now();
-            let judged = match scenario {
-                Some(scenario) => runner.replay(scenario, traced)?,
-                None => runner.seed(self.seeds.start + (number - stored), traced)?,
-            };
-            let (cases, took) = (judged.cases(self.hosted), start.elapsed());
-            let is_repeated =
-                number < stored + REPEATED_SEEDS && judged.error.is_none() && !judged.has_looped;
-            let differs = is_repeated && !runner.replay(&judged.scenario, false)?.is_like(&judged);
-            is_fickle.fetch_or(differs, Relaxed);
-            let (further, warning) = match scenario {
-                // Earlier findings leave half of the time to new ones.
-                Some(it) => shifted::seek(runner, it, (&judged, &cases), !self.seeds.is_empty(), &|| {
-                    is_past(2)
-                })?,
-                None => (
-                    claims.test(runner, (&judged, &cases), took, &|| is_past(1))?,
-                    None,
-                ),
-            };
-            anyhow::Ok(Tried {
-                judged,
-                cases,
-                differs,
-                further,
-                warning,
-            })
+        let keep_to_processor = jobs::own_processors();
+        let run = |first, turn: &Turn<'_>, tries: Tries<'_, _, _>| {
+            // The host inherits that. Two processes that take turns are much faster on one processor.
+            keep_to_processor(turn.job);
+            jobs.work(first, &tries);
         };
         let mut take = |_, tried: anyhow::Result<Tried>| self.take(&mut searched, tried?);
-        let count = stored.saturating_add(self.seeds.end - self.seeds.start);
-        let driven = self.driver.each_seed(0..count, run, &mut take, progress);
+        let count = (self.scenarios.len() as u64).saturating_add(self.seeds.end - self.seeds.start);
+        let driven = self.driver.overlap_seeds(0..count, run, &mut take, progress);
         let totals = &mut searched.totals;
-        totals.tally.wall = began.elapsed();
-        (totals.claims, totals.time_of_tests) = claims.results(self.hosted);
+        totals.tally.wall = jobs.began.elapsed();
+        (totals.claims, totals.time_of_tests) = jobs.claims.results(self.hosted);
         totals.error = driven.map_or_else(|error| Some(format!("{error:#}")), |it| it.1);
         totals.is_interrupted = (self.driver.is_interrupted)();
         Ok(searched)
@@ -163,9 +129,7 @@ impl HostSearch<'_> {
     /// A finding of a further run counts for the seed that has led to it.
     fn take(&self, searched: &mut Searched, tried: Tried) -> anyhow::Result<Ending> {
         let (totals, judged) = (&mut searched.totals, tried.judged);
-        totals.unrepeated = totals
-            .unrepeated
-            .or(tried.differs.then_some(judged.scenario.seed));
+        totals.unrepeated = totals.unrepeated.take().or(tried.unrepeated);
         totals.shifted.extend(tried.warning);
         searched.tested.add(&judged, self.hosted);
         let further = tried.further.iter().flat_map(|it| &it.0);
@@ -203,6 +167,7 @@ impl Totals {
             .iter()
             .filter(|it| matches!(it.ended, Some((_, CallOutcome::Ok(_)))));
         self.operations += succeeded.count() as u64;
+        self.deliveries += judged.run.deliveries;
         self.virtual_us += report.virtual_us;
         for record in judged.run.faults.iter().filter(|it| it.phase == Phase::Injected) {
             *self.faults.entry(record.fault.name().into()).or_default() += 1;
@@ -250,8 +215,9 @@ impl Totals {
 
     /// What is odd about the host, and no violation.
     pub(crate) fn warnings(&self) -> Vec<String> {
-        let of_repeats = self.unrepeated.map(|seed| {
-            format!("the host did something else when seed {seed} ran again, so its failures may not repeat (docs/reference/hosts.md#repeating-a-seed)")
+        let of_repeats = self.unrepeated.as_ref().map(|Unrepeated { seed, difference }| {
+            let quote = String::from_iter(difference.iter().map(|it| format!(": {}", printable(&it.to_string()))));
+            format!("the host did something else when seed {seed} ran again in another process{quote}. So its failures may not repeat (docs/reference/hosts.md#repeating-a-seed)")
         });
         of_repeats
             .into_iter()

@@ -1,23 +1,24 @@
-//! Runs one scenario on a host, and has it judged.
+//! One run of a host, with its verdict and its findings.
 
 use std::collections::BTreeSet;
+use std::os::unix::process::ExitStatusExt as _;
 use std::path::Path;
+use std::process::ExitStatus;
 use std::sync::LazyLock;
 use std::time::SystemTime;
 
-use anyhow::{Context, anyhow};
+use anyhow::anyhow;
 use humantime::format_rfc3339_seconds;
 use partita_history::{History, OpEvent, printable};
-use partita_simulator::{
-    HostRun, HostSettings, Overrides, Phase, Scenario, Shown, remembers_through_crash, simulate_host,
-};
+use partita_simulator::{Difference, HostRun, Phase, Scenario, Shown};
 use partita_stored_run::evidence::Evidence;
 use partita_stored_run::node_record::NodeRecord;
 use partita_stored_run::{CheckKind, RunFile, Summary};
 use regex::Regex;
 
 use super::had::Had;
-use super::process::{End, Process, is_from_outside};
+use super::lanes::Task;
+use super::process::End;
 use super::{Hosted, WORKLOAD, evidence};
 use crate::judge::trace_file::Trace;
 use crate::judge::violations::{self, Violation};
@@ -30,12 +31,6 @@ use crate::triage::{Case, known};
 /// A line of a source file, as stack traces name it.
 static PLACE: LazyLock<Regex> =
     LazyLock::new(|| Regex::new(r"[A-Za-z0-9_]+\.[a-z]+(:|, line )[0-9]+").expect("a valid pattern"));
-
-/// A host that is started when it is needed, and again after each crash.
-pub(crate) struct Runner<'a> {
-    pub(crate) hosted: &'a Hosted,
-    process: Option<Process>,
-}
 
 /// A run with its verdict.
 pub(crate) struct Judged {
@@ -64,131 +59,20 @@ pub(crate) struct Judged {
 /// A run that another has led to, with the findings that count. If it has none, the host has failed.
 pub(super) type Further = (Vec<Case>, Judged);
 
-impl<'a> Runner<'a> {
-    pub(crate) fn new(hosted: &'a Hosted) -> Runner<'a> {
-        Runner {
-            hosted,
-            process: None,
-        }
-    }
-
-    /// The optional commands of the host.
-    pub(crate) fn commands(&mut self) -> anyhow::Result<Vec<String>> {
-        let process = self
-            .process
-            .take()
-            .map_or_else(|| Process::start(&self.hosted.host), Ok)?;
-        Ok(self.process.insert(process).commands.clone())
-    }
-
-    /// Runs a seed, which draws its faults. A run that is `traced` also has its messages and logs.
-    pub(crate) fn seed(&mut self, seed: u64, traced: bool) -> anyhow::Result<Judged> {
-        self.drawing(&self.hosted.draw(seed), traced)
-    }
-
-    /// Runs what [`Hosted::draw`] has given.
-    pub(super) fn drawing(&mut self, scenario: &Scenario, traced: bool) -> anyhow::Result<Judged> {
-        let overrides = Overrides {
-            schedule: Some(scenario.schedule.clone()).filter(|it| !it.0.is_empty()),
-            traced,
-            ..Overrides::default()
-        };
-        Ok(Judged {
-            is_drawn: true,
-            ..self.run(scenario, overrides)?
-        })
-    }
-
-    /// Whether a node keeps through `crash` what it has not stored.
-    pub(super) fn ignores_crashes(mut self) -> anyhow::Result<bool> {
-        let (has_ticks, scenario) = (
-            self.commands()?.iter().any(|it| it == "tick"),
-            self.hosted.draw(0),
-        );
-        let (Some(mut process), Some(host)) = (self.process, scenario.host) else {
-            return Ok(false);
-        };
-        Ok(
-            remembers_through_crash(&mut process, has_ticks, scenario.options.nodes, &host.variables)
-                .is_some(),
-        )
-    }
-
-    pub(crate) fn replay(&mut self, scenario: &Scenario, traced: bool) -> anyhow::Result<Judged> {
-        self.run(
-            scenario,
-            Overrides {
-                traced,
-                ..scenario.overrides()
-            },
-        )
-    }
-
-    /// Also says how the host has ended, if it has.
-    fn simulate(
-        &mut self,
-        scenario: &Scenario,
-        overrides: Overrides,
-    ) -> anyhow::Result<(HostRun, Option<End>)> {
-        let (hosted, commands) = (self.hosted, self.commands()?);
-        let mut process = self.process.take().context("the host is gone")?;
-        let host = scenario.host.as_ref().context("the scenario is not of a host")?;
-        let settings = HostSettings {
-            commands: &commands,
-            actions: &hosted.host.actions,
-            failure_points: &hosted.host.failure_points,
-            promises: hosted.promises(),
-            scenario: host,
-            without_faults: &hosted.host.without_faults,
-            least_voters: hosted.host.least_nodes.unwrap_or(1),
-            max_outage_ms: hosted.outage_limit_ms(host),
-            recovery_limit_ms: u64::try_from(hosted.recovery_limit().as_millis())?,
-        };
-        process.clear_errors();
-        let run = simulate_host(
-            &mut process,
-            settings,
-            scenario.seed,
-            &scenario.options,
-            overrides,
-        );
-        let end = match run
-            .recorded
-            .report
-            .violation
-            .as_ref()
-            .map(|it| (it.property, &it.what))
-        {
-            Some((partita_simulator::Violation::PIPE, _)) => Some(process.end()),
-            Some((partita_simulator::Violation::NONSENSE, what)) => Some(End::Broken(anyhow!(
-                "the host wrote {} (docs/reference/hosts.md)",
-                printable(what)
-            ))),
-            _ => {
-                self.process = Some(process);
-                None
-            }
-        };
-        Ok((run, end))
-    }
-
+impl Judged {
+    /// Judges a run, after which the host's process has come to this `end`, or lives on.
+    ///
     /// # Errors
-    /// When the host can't be started, or the run can't be judged.
-    pub(super) fn run(&mut self, scenario: &Scenario, overrides: Overrides) -> anyhow::Result<Judged> {
-        let again = Overrides {
-            schedule: overrides.schedule.clone(),
-            turns: overrides.turns.clone(),
-            load: None,
-            ..overrides
-        };
-        let (hosted, model) = (self.hosted, self.hosted.model(scenario)?);
-        let (run, end) = match self.simulate(scenario, overrides)? {
-            // A host is to blame for such an end only if it comes again.
-            (_, Some(End::Crashed(status, _))) if is_from_outside(status) => {
-                self.simulate(scenario, again)?
-            }
-            first => first,
-        };
+    /// When it can't be judged.
+    pub(super) fn of(hosted: &Hosted, task: Task, run: HostRun, end: Option<End>) -> anyhow::Result<Judged> {
+        let model = hosted.model(&task.scenario)?;
+        // A panic has the same signature whether or not the host has survived it.
+        let end = end.or_else(|| {
+            Some(End::Crashed(
+                ExitStatus::from_raw(1 << 8),
+                run.caught_panic.clone()?,
+            ))
+        });
         let (mut crash, mut looped, mut error) = (None, None, None);
         match end {
             Some(End::Crashed(status, errors)) => crash = Some(evidence::crash(&run, status, &errors)),
@@ -198,7 +82,7 @@ impl<'a> Runner<'a> {
         }
         let scenario = Scenario {
             schedule: run.recorded.schedule.clone(),
-            ..scenario.clone()
+            ..task.scenario
         };
         let (mut evidence, record) = evidence::of_run(hosted, (&scenario, model), &run, crash);
         if let Some(stack) = &looped {
@@ -234,7 +118,7 @@ impl<'a> Runner<'a> {
             violations: violations::in_order(&evidence, &summary, WORKLOAD),
             error: error.map(|it| format!("in seed {}, {it:#}", scenario.seed)),
             scenario,
-            is_drawn: false,
+            is_drawn: task.is_drawn,
             has_looped: looped.is_some(),
             run,
             operations,
@@ -246,12 +130,15 @@ impl<'a> Runner<'a> {
             doubted,
         })
     }
-}
 
-impl Judged {
     /// Whether the host did exactly the same in both.
     pub(crate) fn is_like(&self, other: &Judged) -> bool {
         self.run.recorded.report.trace == other.run.recorded.report.trace
+    }
+
+    /// Where a second run of its scenario has first differed.
+    pub(super) fn difference(&self, again: &Judged) -> Option<Difference> {
+        self.run.transcript.first_difference(&again.run.transcript)
     }
 
     /// Its scenario as that is stored: with the fingerprint of this run, and the finding that it is to show.

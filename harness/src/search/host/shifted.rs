@@ -5,7 +5,9 @@ use std::collections::BTreeSet;
 use partita_history::printable;
 use partita_simulator::{HostScenario, Scenario};
 
-use super::seed::{Further, Judged, Runner};
+use super::lanes::Task;
+use super::runner::Runner;
+use super::seed::{Further, Judged};
 use super::shrink::neighbours;
 use crate::text::log_templates::fits;
 use crate::text::units::counted;
@@ -47,7 +49,10 @@ pub(super) fn seek(
             break;
         }
         let other = match draws {
-            true => runner.drawing(&with_variables(hosted.draw(other.seed), host), false)?,
+            true => runner.run(Task::drawing(
+                with_variables(hosted.draw(other.seed), host),
+                false,
+            ))?,
             false => runner.replay(&other, false)?,
         };
         runs += 1;

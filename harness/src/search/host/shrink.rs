@@ -3,14 +3,15 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 
-use partita_history::{clock, counted};
 use partita_simulator::{
     Absence, HostScenario, Options, Overrides, Recorded, Report, Scenario, Violation, minimize,
 };
 use partita_stored_run::CheckKind;
 
 use super::Hosted;
-use super::seed::{Judged, Runner};
+use super::lanes::Task;
+use super::runner::Runner;
+use super::seed::Judged;
 use crate::triage::Case;
 use crate::triage::signature::Signature;
 
@@ -43,8 +44,8 @@ impl<'a> Trials<'a> {
 
     fn run(&self, scenario: &Scenario, overrides: Overrides) -> Option<Judged> {
         let mut runner = self.runner.borrow_mut();
-        let judged =
-            (runner.as_mut().filter(|_| !(self.is_over)())).and_then(|it| it.run(scenario, overrides).ok());
+        let judged = (runner.as_mut().filter(|_| !(self.is_over)()))
+            .and_then(|it| it.run(Task::new(scenario.clone(), overrides)).ok());
         let judged = judged.filter(|it| it.error.is_none());
         runner.take_if(|_| judged.is_none());
         judged
@@ -162,46 +163,4 @@ fn nothing_found(seed: u64) -> Recorded {
         events: Vec::new(),
         client_events: Vec::new(),
     }
-}
-
-/// A line with the size of a shrunk scenario, and one for each fault.
-pub(crate) fn steps(scenario: &Scenario) -> Vec<String> {
-    let mut entries = Vec::from_iter(&scenario.schedule.0);
-    entries.sort_by_key(|it| it.at_us);
-    let healed_us = scenario.options.faulty_ms * 1_000;
-    let faults = entries.into_iter().map(|it| {
-        let at = clock(it.at_us * 1_000, 3);
-        let is_instant = it.fault.is_request();
-        match it.for_us == 0 || is_instant {
-            true => format!("{at}: {}", it.fault),
-            false => format!(
-                "{at}: {}, until {}",
-                it.fault,
-                clock(healed_us.min(it.at_us + it.for_us) * 1_000, 3)
-            ),
-        }
-    });
-    let requests = scenario
-        .turns
-        .as_ref()
-        .map(|it| format!(" and {}", counted(it.len() as u64, "request")));
-    let start = format!(
-        "{} at first, {}{} until {}, and then the recovery{}",
-        counted(scenario.options.nodes as u64, "voter"),
-        counted(scenario.schedule.0.len() as u64, "fault"),
-        requests.unwrap_or_default(),
-        clock(healed_us * 1_000, 3),
-        match scenario
-            .host
-            .as_ref()
-            .filter(|it| it.bare_majority)
-            .map(|it| it.absence)
-        {
-            Some(Absence::CutOff) => ", which begins with a bare majority if the members allow that",
-            Some(Absence::StuckDisk) => ", which begins with the stuck disks of a minority",
-            Some(Absence::Bridge) => ", which begins with a minority that reaches only one other node",
-            None => "",
-        }
-    );
-    [start].into_iter().chain(faults).collect()
 }

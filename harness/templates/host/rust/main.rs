@@ -102,7 +102,8 @@ struct Replica {
 
 impl Node for Replica {
     // YOUR LIBRARY: list what it can do, of "voter", "learner", "demote", "remove", "transfer" and "snapshot".
-    const COMMANDS: &[&str] = &[];
+    // Keep "run" only if its nodes share nothing through a `static`.
+    const COMMANDS: &[&str] = &["run"];
 
     // YOUR LIBRARY: create its node from the stored records, with `io.id()`, `io.founders()`, `io.election_ticks()`
     // and `io.heartbeat_ticks()`. Seed it from `io.random()`, and make each of its options a variable.

@@ -18,6 +18,7 @@ use crate::support::{
 /// The variable `password` of `flawed.toml`.
 const PASSWORD: &str = "PlantedPassword";
 
+#[derive(Clone, Copy)]
 pub(super) struct Row {
     pub(super) flaw: &'static str,
     /// The check that it fails in a run without options, and the result of that promise.
@@ -33,6 +34,8 @@ pub(super) struct Row {
     nemesis: &'static str,
     seconds: u32,
     in_host: Cell,
+    /// Whether the host holds several runs at a time.
+    has_lanes: bool,
     /// The ways in which the first tier runs it.
     cheap: &'static [Way],
 }
@@ -58,6 +61,7 @@ const fn broken(flaw: &'static str, check: &'static str, signature: &'static str
         nemesis: "none",
         seconds: 4,
         in_host: Cell::AsItsRow,
+        has_lanes: false,
         cheap: &[Way::Host],
     }
 }
@@ -136,6 +140,17 @@ const SECRET: Row = Row {
 const KILLED: Row = broken("invents", "", "history, invented, list");
 
 impl Row {
+    fn project(&self) -> Folder {
+        let home = project(self.known);
+        let host = home.path().join("flawed_host.py");
+        if self.has_lanes {
+            let text = fs::read_to_string(&host).unwrap();
+            assert!(text.contains("main(Node)"));
+            fs::write(host, text.replace("main(Node)", "main(Node, ['run'])")).unwrap();
+        }
+        home
+    }
+
     fn cell(&self, way: Way) -> Cell {
         match way {
             Way::Processes | Way::VirtualTime => Cell::AsItsRow,
@@ -188,7 +203,7 @@ impl Row {
     /// Runs the command that `line` makes of a factor, and again if processes did too little or missed the flaw.
     fn run(&self, way: Way, line: impl Fn(u32) -> String) -> (Folder, Output) {
         until_enough(|factor| {
-            let home = project(self.known);
+            let home = self.project();
             let mut command = command_in(&home, &line(factor));
             let output = command.env("GITHUB_STEP_SUMMARY", "job.md").output().unwrap();
             let has_missed = output.status.success() && self.verdict != "valid";
@@ -252,7 +267,7 @@ fn test_secret(row: &Row, way: Way) {
 }
 
 fn test_killed_hunt(row: &Row, way: Way) {
-    let home = project(row.known);
+    let home = row.project();
     let line = row.hunt(way, 1) + " --keep-going --time-budget 1h";
     let mut command = command_in(&home, &line);
     let mut hunt = command
@@ -292,11 +307,17 @@ fn test_column(way: Way, cheap: bool) {
     if lacks_python() || !is_possible() {
         return;
     }
-    let flaws = FLAWS.iter().chain([&CORRECT]);
-    let others: [(_, Test); 2] = [(&SECRET, test_secret), (&KILLED, test_killed_hunt)];
-    let cells = flaws.map(|row| (row, test_flaw as Test)).chain(others);
-    let cells = Vec::from_iter(cells.filter(|(row, _)| row.cheap.contains(&way) == cheap));
-    in_parallel(&cells, |(row, test)| {
+    test_cells(way, cells().filter(|(row, _)| row.cheap.contains(&way) == cheap));
+}
+
+fn cells() -> impl Iterator<Item = (Row, Test)> {
+    let flaws = FLAWS.into_iter().chain([CORRECT]);
+    let others: [(_, Test); 2] = [(SECRET, test_secret), (KILLED, test_killed_hunt)];
+    flaws.map(|row| (row, test_flaw as Test)).chain(others)
+}
+
+fn test_cells(way: Way, cells: impl Iterator<Item = (Row, Test)>) {
+    in_parallel(&Vec::from_iter(cells), |(row, test)| {
         let _turn = small_turn();
         test(row, way);
     });
@@ -312,5 +333,24 @@ fn each_cheap_cell_has_the_result_of_its_row() {
 fn each_other_cell_has_the_result_of_its_row() {
     for way in Way::ALL {
         test_column(way, false);
+    }
+}
+
+#[test]
+#[ignore = "second tier: each search has 16 seeds or more"]
+fn a_host_that_holds_several_runs_has_the_column_of_any_host() {
+    if !lacks_python() {
+        test_cells(
+            Way::Host,
+            cells().map(|(row, test)| {
+                (
+                    Row {
+                        has_lanes: true,
+                        ..row
+                    },
+                    test,
+                )
+            }),
+        );
     }
 }

@@ -102,14 +102,9 @@ pub(crate) trait Host: Sized {
     /// Gives a node that is down an empty disk.
     fn replace_disk(_node: &mut Self::Node) {}
 
-    /// When it must be [flushed](Host::flush), if it collects its commands.
+    /// When its batch is to be carried out, if it collects its commands.
     fn due(&self) -> Option<Time> {
         None
-    }
-
-    /// Carries out the commands that it has collected.
-    fn flush(_cluster: &mut Cluster<Self>) -> Result<(), Violation> {
-        Ok(())
     }
 }
 

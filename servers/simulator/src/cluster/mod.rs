@@ -39,8 +39,8 @@ pub(crate) struct Cluster<H: Host> {
     clock_drift_percent: u32,
     seed: u64,
     conditions: Conditions,
-    /// How often each purpose has had a [local draw](Cluster::local_random) at this time.
-    local_draws: (Time, BTreeMap<(Purpose, NodeId, NodeId), u64>),
+    /// What has had a [local draw](Cluster::local_random) at this time, and how often.
+    local_draws: (Time, Vec<(Place, u64)>),
     /// Draws faults after steps in a guided run, until the faults are healed.
     pub(crate) guided_faults: Option<GuidedFaults>,
     /// The moments at which a tactic may strike.
@@ -75,8 +75,11 @@ pub(crate) struct Cluster<H: Host> {
 
 type EventOf<H> = NodeEvent<<H as Host>::Message, <H as Host>::Event>;
 
+/// The purpose of a draw, with its node and its peer.
+type Place = (Purpose, NodeId, NodeId);
+
 /// What a random draw decides.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Message,
     Write,
@@ -131,7 +134,11 @@ impl<H: Host> Cluster<H> {
         if std::mem::replace(at, self.now) != self.now {
             draws.clear();
         }
-        let count = draws.entry((purpose, node, peer)).or_default();
+        let place = (purpose, node, peer);
+        let known = draws.iter().position(|it| it.0 == place);
+        let at = known.unwrap_or(draws.len());
+        draws.extend(known.is_none().then_some((place, 0)));
+        let count = &mut draws[at].1;
         *count += 1;
         let mut key = Fingerprint::default();
         key.numbers(&[self.seed, purpose as u64, self.now, *count]);

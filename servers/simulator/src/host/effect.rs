@@ -1,6 +1,7 @@
 //! One line that a user's host writes, as `docs/reference/hosts.md` describes it.
 
 use std::str::FromStr;
+use std::sync::LazyLock;
 
 use partita_protocols::{NodeId, Role};
 
@@ -35,6 +36,8 @@ pub(super) enum Effect<'a> {
     Exit(NodeId),
     Log(NodeId, &'a str),
     Panic(NodeId),
+    /// A line about a panic that the host has caught. The run is over, and the host lives on.
+    Stack(&'a str),
     /// The assertion with this name has failed.
     Assertion(NodeId, &'a str),
     /// A node has come to the armed failure point with this name.
@@ -57,8 +60,10 @@ struct Words<'a>(&'a str);
 
 impl<'a> Words<'a> {
     fn word(&mut self) -> &'a str {
-        let (word, rest) = self.0.split_once(' ').unwrap_or((self.0, ""));
-        self.0 = rest;
+        // Words are too short for the search of `split_once` to pay.
+        let length = self.0.bytes().position(|it| it == b' ').unwrap_or(self.0.len());
+        let word = &self.0[..length];
+        self.0 = self.0.get(length + 1..).unwrap_or_default();
         word
     }
 
@@ -83,8 +88,9 @@ impl<'a> Words<'a> {
 }
 
 fn node(number: &str) -> Option<NodeId> {
-    const NAMES: [&str; NODES_MAX] = ["n1", "n2", "n3", "n4", "n5", "n6", "n7", "n8", "n9"];
-    NodeId::new(NAMES.get(number.parse::<usize>().ok()?.checked_sub(1)?)?).ok()
+    static NODES: LazyLock<Vec<NodeId>> =
+        LazyLock::new(|| Vec::from_iter((1..=NODES_MAX).flat_map(|it| NodeId::new(&format!("n{it}")))));
+    NODES.get(number.parse::<usize>().ok()?.checked_sub(1)?).copied()
 }
 
 impl<'a> Effect<'a> {
@@ -105,6 +111,11 @@ impl<'a> Effect<'a> {
             "exit" | "log" | "panic" => "a node from 1 to 9 as its second word",
             _ => "an effect; print all else to the standard error",
         })
+    }
+
+    /// Whether it is the same each time that a seed runs.
+    pub(super) fn must_repeat(&self) -> bool {
+        !matches!(self, Effect::Log(..) | Effect::Stack(_))
     }
 
     fn of(kind: &str, mut words: Words<'a>) -> Option<Effect<'a>> {
@@ -146,6 +157,7 @@ impl<'a> Effect<'a> {
             "exit" => Effect::Exit(words.node()?),
             "log" => Effect::Log(words.node()?, words.0),
             "panic" => Effect::Panic(words.node()?),
+            "stack" => Effect::Stack(words.0),
             "assertion" => Effect::Assertion(words.node()?, words.name()?),
             "reached" => Effect::Reached(words.node().and(words.name())?),
             "done" => Effect::Done,

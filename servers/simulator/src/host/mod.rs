@@ -7,3 +7,4 @@ pub(crate) mod effect;
 pub(crate) mod forgetting;
 pub(crate) mod node_log;
 pub(crate) mod piped;
+pub(crate) mod transcript;

@@ -3,6 +3,7 @@
 //! A round trip costs more than most steps. So commands are collected for up to a millisecond of simulated time, and ticks until the
 //! next. Their effects then come that much later, as those of a slower node would.
 
+mod batch;
 mod effects;
 mod sent;
 
@@ -14,14 +15,13 @@ use partita_protocols::{Administration, Decode as _, NodeId, Proposal, Query, Wr
 use rand::RngExt;
 
 use self::sent::Sent;
-use super::effect::Effect;
 use super::node_log::{NodeLog, Seen};
+use super::transcript::Transcript;
 use crate::cluster::{Cluster, Host, Members, Purpose, Step, Unanswered, Unsynced, number};
 use crate::event::{Event, Request};
 use crate::event_queue::{MILLISECOND, TICK, Time};
 use crate::run_result::Violation;
 use crate::schedule::Fault;
-use crate::trace::shortened;
 
 /// How long a node that has ended as designed stays down.
 const RESTART_DELAY: Time = 2 * TICK;
@@ -86,16 +86,17 @@ pub(crate) struct Declared<'a> {
 
 pub(crate) struct Piped<'a> {
     declared: Declared<'a>,
-    pipe: &'a mut dyn Pipe,
+    /// For the batches that can't wait for those of other runs.
+    pipe: Box<dyn Pipe + 'a>,
     optional_commands: &'a [String],
     has_ticks: bool,
-    /// The line that begins the run, until it is sent.
-    begin: String,
+    /// It begins with the line that begins the run, and this much of it has been sent or received.
+    pub(crate) transcript: Transcript,
+    exchanged: usize,
     commands: String,
     due: Time,
-    /// Buffers that are reused.
-    batch: String,
-    effects: String,
+    /// The nodes that have sent or written in the last batch.
+    active: Vec<NodeId>,
     /// What has gone wrong in a flush that a crash has forced.
     failure: Option<Violation>,
     /// By request: the position of its call, or `None` if it is the operator's.
@@ -105,6 +106,7 @@ pub(crate) struct Piped<'a> {
     /// The positions of the calls that have come twice. No refusal shows that such a call has failed.
     repeated: Vec<usize>,
     sent: Sent,
+    pub(crate) deliveries: u64,
     /// The times of the last two batches, the earlier first.
     flushed_at: [Time; 2],
     /// The first node that has stopped cleanly without answering a request.
@@ -114,6 +116,7 @@ pub(crate) struct Piped<'a> {
     pub(crate) trace: String,
     traced_at: Option<Time>,
     pub(crate) panicked: Option<NodeId>,
+    pub(crate) caught_panic: Option<String>,
 }
 
 #[derive(Default)]
@@ -139,7 +142,7 @@ pub(crate) struct Exited;
 
 impl<'a> Piped<'a> {
     pub(crate) fn new(
-        pipe: &'a mut dyn Pipe,
+        pipe: Box<dyn Pipe + 'a>,
         optional_commands: &'a [String],
         settings: &serde_json::Value,
     ) -> Piped<'a> {
@@ -147,11 +150,11 @@ impl<'a> Piped<'a> {
             pipe,
             optional_commands,
             has_ticks: optional_commands.iter().any(|it| it == "tick"),
-            begin: format!("begin {settings}\n"),
+            transcript: Transcript(format!("begin {settings}\n")),
+            exchanged: 0,
             commands: String::new(),
             due: 0,
-            batch: String::new(),
-            effects: String::new(),
+            active: Vec::new(),
             failure: None,
             open: BTreeMap::new(),
             calls: Vec::new(),
@@ -159,6 +162,7 @@ impl<'a> Piped<'a> {
             declared: Declared::default(),
             repeated: Vec::new(),
             sent: Sent::default(),
+            deliveries: 0,
             flushed_at: [0; 2],
             unanswered_at_stop: None,
             failed_assertions: Vec::new(),
@@ -166,12 +170,24 @@ impl<'a> Piped<'a> {
             trace: String::new(),
             traced_at: None,
             panicked: None,
+            caught_panic: None,
         }
     }
 
     /// Adds a command to the batch, which is then due at the next full millisecond.
     fn command(&mut self, now: Time, line: std::fmt::Arguments<'_>) {
         let _ = writeln!(self.commands, "{line}");
+        self.hurry(now);
+    }
+
+    /// Likewise for the frequent commands, which take no time for formatting.
+    fn command_about(&mut self, now: Time, name: &str, id: u64) {
+        self.commands
+            .extend([name, " ", itoa::Buffer::new().format(id), "\n"]);
+        self.hurry(now);
+    }
+
+    fn hurry(&mut self, now: Time) {
         self.due = self.due.min((now + 1).next_multiple_of(MILLISECOND));
     }
 
@@ -275,19 +291,20 @@ impl<'a> Host for Piped<'a> {
         let (host, now) = (&mut cluster.host, cluster.now);
         match step {
             Step::Tick if !host.has_ticks => return Ok(()),
-            Step::Tick => drop(writeln!(host.commands, "tick {}", number(&id))),
+            Step::Tick => host.commands.extend(["tick ", number(&id), "\n"]),
             Step::Receive { message, .. } => {
                 if let Some(received) = cluster.nodes.get_mut(&id).map(|it| &mut it.hosted.received) {
                     received.drain(..received.len().saturating_sub(ECHOED - 1));
                     received.push_back(message);
                 }
-                host.command(now, format_args!("deliver {message}"));
+                host.deliveries += 1;
+                host.command_about(now, "deliver", message);
             }
             Step::Stored(WriteId(write)) => {
                 if let Some(node) = cluster.nodes.get_mut(&id) {
                     node.hosted.writes.remove(&write);
                 }
-                host.command(now, format_args!("stored {write}"));
+                host.command_about(now, "stored", write);
             }
             Step::Request(request) => {
                 let node = cluster.nodes.get_mut(&id).filter(|it| !it.hosted.has_exited);
@@ -327,7 +344,7 @@ impl<'a> Host for Piped<'a> {
 
     fn crash(cluster: &mut Cluster<Self>, id: NodeId, unsynced: Unsynced) -> usize {
         // Only then are all of its writes known.
-        cluster.host.failure = Self::flush(cluster).err();
+        cluster.host.failure = cluster.flush().err();
         // Such a host keeps the pending writes in its page cache, from which a later power cut may take them.
         let has_cache = unsynced == Unsynced::Kept && cluster.host.understands("kill");
         if unsynced == Unsynced::Kept && !has_cache {
@@ -348,7 +365,7 @@ impl<'a> Host for Piped<'a> {
             format_args!("{command} {}{}", number(&id), kept.concat()),
         );
         // In a later batch, its timers would fire before the command.
-        cluster.host.failure = Self::flush(cluster).err();
+        cluster.host.failure = cluster.flush().err();
         if has_cache { 0 } else { writes.len() - kept.len() }
     }
 
@@ -360,8 +377,8 @@ impl<'a> Host for Piped<'a> {
     }
 
     fn echo(cluster: &mut Cluster<Self>, id: NodeId) {
-        for message in cluster.nodes.get(&id).iter().flat_map(|it| &it.hosted.received) {
-            (cluster.host).command(cluster.now, format_args!("deliver {message}"));
+        for &message in cluster.nodes.get(&id).iter().flat_map(|it| &it.hosted.received) {
+            (cluster.host).command_about(cluster.now, "deliver", message);
         }
     }
 
@@ -404,7 +421,7 @@ impl<'a> Host for Piped<'a> {
     fn deliver_stale(cluster: &mut Cluster<Self>) {
         for (to, message) in cluster.host.sent.stale() {
             if cluster.nodes.get(&to).is_some_and(|it| it.runs()) {
-                (cluster.host).command(cluster.now, format_args!("deliver {message}"));
+                (cluster.host).command_about(cluster.now, "deliver", message);
             }
         }
     }
@@ -415,58 +432,6 @@ impl<'a> Host for Piped<'a> {
 
     fn due(&self) -> Option<Time> {
         Some(self.due)
-    }
-
-    fn flush(cluster: &mut Cluster<Self>) -> Result<(), Violation> {
-        let (host, now) = (&mut cluster.host, cluster.now);
-        if let Some(failure) = host.failure.take() {
-            return Err(failure);
-        }
-        host.batch.clear();
-        host.flushed_at = [host.flushed_at[1], now];
-        let begin = std::mem::take(&mut host.begin);
-        let _ = write!(host.batch, "{begin}time {now}\n{}flush\n", host.commands);
-        host.commands.clear();
-        host.due = (now + 1).next_multiple_of(TICK);
-        let mut effects = std::mem::take(&mut host.effects);
-        let is_done = host.pipe.exchange(&host.batch, &mut effects);
-        let mut active = Vec::new();
-        for line in effects.lines() {
-            let nonsense = |form| {
-                let what = format!("`{}`, where Partita expects {form}", shortened(line.to_owned()));
-                Violation::new(Violation::NONSENSE, None, what)
-            };
-            let effect = Effect::parse(line).map_err(nonsense)?;
-            // How much a host still writes before it ends depends on its buffers.
-            if is_done && !matches!(effect, Effect::Log(..)) {
-                cluster.fingerprint.text(line);
-            }
-            active.extend(
-                cluster
-                    .apply(effect, line)
-                    .map_err(nonsense)?
-                    .filter(|it| !active.contains(it)),
-            );
-        }
-        // Guided faults count steps, also those that change no status.
-        for id in active {
-            let Some(node) = cluster.nodes.get_mut(&id) else {
-                continue;
-            };
-            node.has_shown_life = true;
-            if let Some(status) = node.status {
-                cluster.observe(id, status);
-            }
-        }
-        let running = cluster.nodes.iter().filter(|it| it.1.runs());
-        let has_written = running.map(|(&id, node)| (id, node.hosted.writes.is_empty()));
-        cluster.host.node_log.poll(now, has_written);
-        effects.clear();
-        cluster.host.effects = effects;
-        match is_done {
-            true => Ok(()),
-            false => Err(Violation::new(Violation::PIPE, None, "the host has ended".into())),
-        }
     }
 }
 
@@ -479,8 +444,8 @@ impl Cluster<Piped<'_>> {
             return;
         };
         for write in std::mem::take(&mut node.writes).into_keys() {
-            self.host.command(self.now, format_args!("stored {write}"));
+            self.host.command_about(self.now, "stored", write);
         }
-        self.host.failure = Piped::flush(self).err();
+        self.host.failure = self.flush().err();
     }
 }

@@ -19,7 +19,7 @@ pub use self::calm::HostPromises;
 use self::clients::Clients;
 use self::fault_log::FaultLog;
 pub use self::fault_log::{FaultRecord, Phase};
-pub use self::of_host::{HostRun, HostSettings, simulate_host};
+pub use self::of_host::{HostRun, HostSettings, HostSimulation};
 pub(crate) use self::of_protocol::simulate_with_faults;
 pub use self::of_protocol::{simulate, simulate_with};
 use self::operator::Operator;
@@ -86,6 +86,13 @@ fn founders(options: &Options) -> Vec<NodeId> {
     names.filter_map(Result::ok).collect()
 }
 
+/// Why a simulation does not go on.
+enum Pause {
+    /// A user's host is to carry out its commands.
+    Batch,
+    End,
+}
+
 struct Simulation<H: Host> {
     cluster: Cluster<H>,
     clients: Clients,
@@ -127,6 +134,8 @@ struct Simulation<H: Host> {
     calm_from: Option<(u64, u64)>,
     /// Whether the cluster has made progress since then.
     recovered: bool,
+    /// More pending events are a flood.
+    events_max: usize,
 }
 
 impl<H: Host> Simulation<H> {
@@ -176,6 +185,7 @@ impl<H: Host> Simulation<H> {
             leaderships_seen: 0,
             calm_from: None,
             recovered: false,
+            events_max: usize::MAX,
         }
     }
 
@@ -218,9 +228,10 @@ impl<H: Host> Simulation<H> {
         (recorded, faults, message_kinds, cluster.host)
     }
 
-    fn run(&mut self, options: &Options) -> Result<(), Violation> {
+    /// Starts the nodes, the clients and the faults, and then [advances](Simulation::advance).
+    fn start(&mut self, options: &Options) -> Result<Pause, Violation> {
         if self.founders.is_empty() {
-            return Ok(());
+            return Ok(Pause::End);
         }
         for node in self.cluster.names() {
             self.cluster.start(node)?;
@@ -247,23 +258,17 @@ impl<H: Host> Simulation<H> {
             self.after((options.faulty_ms + options.calm_ms) * MILLISECOND, Event::End);
         }
         self.answer_all();
-        let events_max = self.events_max(options);
+        self.events_max = self.events_max(options);
+        self.advance(options)
+    }
+
+    /// Goes on until the host's batch is due, or the run is over.
+    fn advance(&mut self, options: &Options) -> Result<Pause, Violation> {
         while let Some(next) = self.cluster.events.next_time() {
             let fault = self.timetable.next_time().filter(|&due| due <= next);
             if let Some(due) = self.cluster.host.due().filter(|&due| due < fault.unwrap_or(next)) {
                 self.advance_to(due);
-                H::flush(&mut self.cluster)?;
-                match self
-                    .recovery
-                    .as_mut()
-                    .map(|it| it.advance(&self.cluster))
-                    .transpose()?
-                {
-                    Some(Next::End) if self.has_kept_calm()? => return Ok(()),
-                    Some(Next::HealAll) => self.heal(&[])?,
-                    Some(Next::AppendAt(leader)) => self.append_alone(leader),
-                    Some(Next::End | Next::GoOn) | None => {}
-                }
+                return Ok(Pause::Batch);
             } else if let Some(due) = fault {
                 self.advance_to(due);
                 self.apply_next_fault()?;
@@ -274,21 +279,40 @@ impl<H: Host> Simulation<H> {
                     Some(event) => self.handle(event)?,
                 }
             }
-            if let Some(log) = &mut self.fault_log {
-                log.update(&self.cluster, &self.timetable);
-            }
-            self.answer_all();
-            self.watch_leaders();
-            self.draw_guided_faults();
-            if self.cluster.events.len() > events_max {
-                return Err(flood(events_max));
-            }
-            if !self.recovered && self.recovery.is_none() && self.has_made_progress(options) {
-                self.recovered = true;
-                self.after(self.conditions.settling, Event::End);
-            }
+            self.end_step(options)?;
         }
-        self.check_progress(options)
+        self.check_progress(options).map(|()| Pause::End)
+    }
+
+    /// Likewise, once the effects of a batch have come.
+    fn advance_after_batch(&mut self, options: &Options) -> Result<Pause, Violation> {
+        let next = self.recovery.as_mut().map(|it| it.advance(&self.cluster));
+        match next.transpose()? {
+            Some(Next::End) if self.has_kept_calm()? => return Ok(Pause::End),
+            Some(Next::HealAll) => self.heal(&[])?,
+            Some(Next::AppendAt(leader)) => self.append_alone(leader),
+            Some(Next::End | Next::GoOn) | None => {}
+        }
+        self.end_step(options)?;
+        self.advance(options)
+    }
+
+    /// Lets the clients and the faults react to what has just happened.
+    fn end_step(&mut self, options: &Options) -> Result<(), Violation> {
+        if let Some(log) = &mut self.fault_log {
+            log.update(&self.cluster, &self.timetable);
+        }
+        self.answer_all();
+        self.watch_leaders();
+        self.draw_guided_faults();
+        if self.cluster.events.len() > self.events_max {
+            return Err(flood(self.events_max));
+        }
+        if !self.recovered && self.recovery.is_none() && self.has_made_progress(options) {
+            self.recovered = true;
+            self.after(self.conditions.settling, Event::End);
+        }
+        Ok(())
     }
 
     fn advance_to(&mut self, time: Time) {

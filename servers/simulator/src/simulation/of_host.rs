@@ -9,18 +9,20 @@ use super::calm::{Calm, HostPromises};
 use super::fault_log::FaultLog;
 use super::promises::Promises;
 use super::recovery::Recovery;
-use super::{FaultRecord, Overrides, Recorded, Simulation};
+use super::{FaultRecord, Overrides, Pause, Recorded, Simulation};
 use crate::baseline_conditions::{Conditions, Stress};
 use crate::cluster::Unsynced;
 use crate::event_queue::MILLISECOND;
 use crate::host::node_log::NodeEntry;
 use crate::host::piped::{Call, Declared, FailedAssertion, Pipe, Piped};
+use crate::host::transcript::Transcript;
 use crate::host_scenario::HostScenario;
 use crate::load::{Load, UniqueAppends};
 use crate::options::Options;
 use crate::random_faults::{
     GuidedFaults, OptionalFault, TacticFaults, late_rare_messages, stream, unreliable_network,
 };
+use crate::run_result::Violation;
 use crate::schedule::Fault;
 
 /// The share of runs whose faults follow a tactic. In the others, any fault may follow any step.
@@ -39,8 +41,6 @@ pub struct HostSettings<'a> {
     pub failure_points: &'a [String],
     /// What its definition promises beyond the usual.
     pub promises: HostPromises,
-    /// The variables, and the rules of the run.
-    pub scenario: &'a HostScenario,
     /// The faults that the nodes need not survive, as in a definition.
     pub without_faults: &'a [String],
     /// The fewest voters with which the nodes keep their promises.
@@ -87,6 +87,8 @@ pub struct HostRun {
     pub nodes: Vec<NodeEntry>,
     /// For each number of voters that a leader has reported: when one first did, in simulated microseconds.
     pub voters: BTreeMap<usize, u64>,
+    /// How many messages have reached a node, without those that a fault has repeated later.
+    pub deliveries: u64,
     /// How many writes the nodes have begun.
     pub writes: u64,
     /// How many they have begun in half an election timeout in which all had caught up, and no request came.
@@ -107,21 +109,110 @@ pub struct HostRun {
     pub trace: String,
     /// The node that the host has blamed for its end.
     pub panicked: Option<NodeId>,
+    /// The stack trace of a panic that has ended the run, but not the host.
+    pub caught_panic: Option<String>,
+    /// All commands and effects.
+    pub transcript: Transcript,
 }
 
-/// Runs one seed on the host at the other end of `pipe`. `options` should come from [`Options::for_host`].
-pub fn simulate_host(
-    pipe: &mut dyn Pipe,
-    settings: HostSettings<'_>,
-    seed: u64,
-    options: &Options,
+/// One run of a host. It waits at each batch, so that the batches of several runs can share a round trip.
+pub struct HostSimulation<'a> {
+    simulation: Simulation<Piped<'a>>,
+    options: Options,
+    calls_return_at_stop: bool,
+    /// `None` while a batch waits for its effects.
+    ended: Option<Result<(), Violation>>,
+}
+
+impl<'a> HostSimulation<'a> {
+    /// Goes up to the first batch. It uses `pipe` itself only for a batch that can't wait, such as that of a crash. `options` should come
+    /// from [`Options::for_host`].
+    pub fn begin(
+        pipe: Box<dyn Pipe + 'a>,
+        settings: HostSettings<'a>,
+        (seed, options, scenario): (u64, &Options, &HostScenario),
+        overrides: Overrides,
+    ) -> HostSimulation<'a> {
+        let mut it = HostSimulation {
+            simulation: prepare(pipe, settings, (seed, options, scenario), overrides),
+            options: options.clone(),
+            calls_return_at_stop: settings.promises.calls_return_at_stop,
+            ended: None,
+        };
+        let pause = it.simulation.start(options);
+        it.wait_at(pause);
+        it
+    }
+
+    /// The commands that the host is to carry out now. `None` if the run is over.
+    pub fn batch(&self) -> Option<&str> {
+        self.ended.is_none().then(|| self.simulation.cluster.host.batch())
+    }
+
+    /// Takes what [`Pipe::exchange`] would give for the batch, and goes up to the next.
+    pub fn take_effects(&mut self, effects: &str, is_done: bool) {
+        let taken = self.simulation.cluster.take_effects(effects, is_done);
+        let pause = taken.and_then(|()| self.simulation.advance_after_batch(&self.options));
+        self.wait_at(pause);
+    }
+
+    fn wait_at(&mut self, pause: Result<Pause, Violation>) {
+        self.ended = match pause {
+            Ok(Pause::Batch) => self.simulation.cluster.close_batch().err().map(Err),
+            ended => Some(ended.map(drop)),
+        };
+    }
+
+    /// What the run has recorded so far.
+    pub fn finish(self) -> HostRun {
+        let mut simulation = self.simulation;
+        // The run goes on after such a stop, so that it hides no other violation.
+        let at_stop = simulation.cluster.host.unanswered_at_stop.take();
+        let at_stop = at_stop.filter(|_| self.calls_return_at_stop);
+        let ended = self.ended.unwrap_or(Ok(())).and(at_stop.map_or(Ok(()), Err));
+        let recovery = simulation.recovery.take();
+        let (writes, tested_promises) = (
+            simulation.cluster.writes,
+            std::mem::take(&mut simulation.calm.tested),
+        );
+        let (majority, returned_us, sole_leader, writes_at_rest) = recovery
+            .map(|it| (it.majority, it.returned_at, it.sole_leader, it.writes_at_rest))
+            .unwrap_or_default();
+        let (recorded, faults, _, host) = simulation.finish(ended);
+        HostRun {
+            recorded,
+            faults,
+            calls: host.calls,
+            deliveries: host.deliveries,
+            nodes: host.node_log.entries,
+            voters: host.node_log.voters,
+            writes,
+            writes_at_rest,
+            failed_assertions: host.failed_assertions,
+            reached_points: host.reached_points,
+            tested_promises,
+            majority,
+            returned_us,
+            sole_leader,
+            trace: host.trace,
+            panicked: host.panicked,
+            caught_panic: host.caught_panic,
+            transcript: host.transcript,
+        }
+    }
+}
+
+fn prepare<'a>(
+    pipe: Box<dyn Pipe + 'a>,
+    settings: HostSettings<'a>,
+    (seed, options, scenario): (u64, &Options, &HostScenario),
     overrides: Overrides,
-) -> HostRun {
+) -> Simulation<Piped<'a>> {
     let stress = options.stress.unwrap_or(Stress {
         election_ticks: 10,
         loss_percent: 0,
     });
-    let (scenario, election) = (settings.scenario, stress.election());
+    let election = stress.election();
     let conditions = Conditions {
         makes_up_pauses: !scenario.first_rules,
         has_steady_disks: scenario.steady_disks,
@@ -190,38 +281,5 @@ pub fn simulate_host(
         );
         simulation.tactic = has_tactic.then(|| TacticFaults::new(random, election));
     }
-    let ended = simulation.run(options);
-    // The run goes on after such a stop, so that it hides no other violation.
-    let at_stop = simulation.cluster.host.unanswered_at_stop.take();
-    let ended = ended.and(
-        at_stop
-            .filter(|_| settings.promises.calls_return_at_stop)
-            .map_or(Ok(()), Err),
-    );
-    let recovery = simulation.recovery.take();
-    let (writes, tested_promises) = (
-        simulation.cluster.writes,
-        std::mem::take(&mut simulation.calm.tested),
-    );
-    let (majority, returned_us, sole_leader, writes_at_rest) = recovery
-        .map(|it| (it.majority, it.returned_at, it.sole_leader, it.writes_at_rest))
-        .unwrap_or_default();
-    let (recorded, faults, _, host) = simulation.finish(ended);
-    HostRun {
-        recorded,
-        faults,
-        calls: host.calls,
-        nodes: host.node_log.entries,
-        voters: host.node_log.voters,
-        writes,
-        writes_at_rest,
-        failed_assertions: host.failed_assertions,
-        reached_points: host.reached_points,
-        tested_promises,
-        majority,
-        returned_us,
-        sole_leader,
-        trace: host.trace,
-        panicked: host.panicked,
-    }
+    simulation
 }

@@ -63,7 +63,7 @@ pub(crate) fn simulate_with_faults<P: Protocol>(
         None => simulation.faults = Some(TimedFaults::new(random, drift, options.faulty_ms)),
     }
     // A core may have assertions of its own. After a panic its state is not used again.
-    let ended = std::panic::catch_unwind(AssertUnwindSafe(|| simulation.run(options)));
+    let ended = std::panic::catch_unwind(AssertUnwindSafe(|| simulation.start(options).map(drop)));
     let (recorded, faults, message_kinds, _) =
         simulation.finish(ended.unwrap_or_else(|panic| Err(assertion(&*panic))));
     (recorded, faults, message_kinds)

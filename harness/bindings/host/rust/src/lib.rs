@@ -52,6 +52,8 @@
 //! With `PARTITA_HOST` in its environment, the program holds all nodes of a simulated cluster. A seed repeats if
 //! your node counts ticks in place of reading a clock, draws from [`Io::random`], and starts no threads.
 //!
+//! With `PARTITA_REPLAY`, it [replays](replay) that transcript of a simulated run, in one process for a debugger.
+//!
 //! # As a real server
 //!
 //! Otherwise the program is one node, which ticks every 30 ms. With the argument `--join`, it waits to be added.
@@ -83,6 +85,7 @@ mod lists;
 mod node;
 mod server;
 
+pub use host::replay;
 pub use io::Io;
 pub use lists::Lists;
 pub use node::{Answer, Call, Input, Node, RequestId, Role, Status, WriteId};
@@ -95,6 +98,9 @@ const PANIC_EXIT_CODE: i32 = 101;
 /// Runs the program as a host if `PARTITA_HOST` is set, and otherwise as a real server. A panic on any thread or
 /// in any task ends the process.
 pub fn main<N: Node>() {
+    if let Some(transcript) = std::env::var_os("PARTITA_REPLAY") {
+        return replay::<N>(transcript);
+    }
     let result = match std::env::var_os("PARTITA_HOST") {
         Some(_) => host::run::<N>(),
         None => server::run::<N>(),

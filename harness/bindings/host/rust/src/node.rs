@@ -7,7 +7,8 @@ pub trait Node {
     /// The optional calls that the simulator may make: any of `voter`, `learner`, `demote`, `remove`, `transfer`
     /// and `snapshot`. A real server has no routes for the others. With `change`, the simulator also calls
     /// [`change`](Node::change). With `kill`, a node can read records that are not durable yet, so it must write to
-    /// their file before it relies on them.
+    /// their file before it relies on them. Add `run` if your nodes share nothing through a `static`. The host then
+    /// holds several runs and outlives a panic, which saves round trips and restarts.
     const COMMANDS: &[&str] = &[];
 
     /// Starts the node from what [`Io::records`] has. A crash drops the node, and its `Io` then does nothing.

@@ -4,6 +4,9 @@ use std::fmt::{self, Display, Write};
 
 use raft::prelude::{ConfState, Entry, EntryType, SnapshotMetadata};
 
+/// Most lines are shorter, and so take one allocation.
+const LINE_BYTES: usize = 120;
+
 /// The members of a JSON object that follow `n` and `e`, each with its leading comma.
 #[derive(Default)]
 pub(crate) struct Fields(String);
@@ -18,7 +21,9 @@ impl Fields {
     }
 
     pub(crate) fn with(mut self, name: &str, value: impl Display) -> Self {
-        write!(self.0, ",\"{name}\":{value}").expect("a string takes any text");
+        self.0.reserve(LINE_BYTES.saturating_sub(self.0.len()));
+        self.0.extend([",\"", name, "\":"]);
+        write!(self.0, "{value}").expect("a string takes any text");
         self
     }
 

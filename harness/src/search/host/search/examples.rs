@@ -5,16 +5,17 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Instant;
 
-use partita_simulator::Scenario;
+use partita_simulator::{Difference, Scenario};
 use partita_stored_run::RunFile;
 
-use super::{HostSearch, Searched, Totals};
+use super::{HostSearch, Searched, Totals, Unrepeated};
 use crate::os::jobs::{self, Job};
-use crate::search::host::seed::{Judged, Runner};
+use crate::search::host::runner::Runner;
+use crate::search::host::seed::Judged;
 use crate::search::host::shrink::{self, Trials};
 use crate::search::host::{store, trigger};
 use crate::simulate::run_directory::RunDirectory;
-use crate::simulate::scenario_file;
+use crate::simulate::{scenario_file, scenario_steps};
 use crate::triage::trigger::{Trigger, with_milder, without_milder};
 use crate::triage::{Case, Shrank};
 
@@ -109,12 +110,18 @@ impl HostSearch<'_> {
         let shrink = |(at, judged, case, sightings), job: &Job<_>| {
             let until = (self.all_shrink_time).min(began.elapsed().saturating_add(self.shrink_time));
             let is_over = || began.elapsed() >= until || (self.driver.is_interrupted)();
-            let (case, judged) = self.shrunk(judged, case, &sightings, &is_over);
-            job.send((at, self.store(&judged, case)));
+            let mut difference = None;
+            let (case, judged) = self.shrunk(judged, case, &sightings, &is_over, &mut difference);
+            let seed = judged.scenario.seed;
+            let unrepeated = (!case.repeats()).then_some(Unrepeated { seed, difference });
+            job.send((at, self.store(&judged, case), unrepeated));
         };
-        let take = |stored: Option<(usize, Stored)>| {
-            if let Some((at, stored)) = stored
-                && let Some(example) = examples.get_mut(&at)
+        let take = |stored: Option<(usize, Stored, _)>| {
+            let Some((at, stored, unrepeated)) = stored else {
+                return Ok(());
+            };
+            totals.unrepeated = totals.unrepeated.take().or(unrepeated);
+            if let Some(example) = examples.get_mut(&at)
                 && let Err(error) = self.replace(totals, (at, example), stored)
             {
                 totals.error.get_or_insert(format!("{error:#}"));
@@ -133,8 +140,6 @@ impl HostSearch<'_> {
         (at, example): (usize, &mut Example),
         new: Stored,
     ) -> anyhow::Result<()> {
-        let seed = example.judged.scenario.seed;
-        totals.unrepeated = totals.unrepeated.or((!new.case.repeats()).then_some(seed));
         if new.written.is_err() && example.directory.is_some() {
             discard(new.directory);
             return new.written;
@@ -146,13 +151,15 @@ impl HostSearch<'_> {
         new.written
     }
 
-    /// The smallest run with this finding that there is time for, with its messages and logs if the host repeats it.
+    /// The smallest run with this finding that there is time for, with its messages and logs if the host repeats it. Otherwise it sets
+    /// the `difference`.
     fn shrunk(
         &self,
         first: Arc<Judged>,
         case: Case,
         sightings: &Sightings,
         is_over: &dyn Fn() -> bool,
+        difference: &mut Option<Difference>,
     ) -> (Case, Arc<Judged>) {
         jobs::own_processors()(0);
         let mut runner = Runner::new(self.hosted);
@@ -163,6 +170,7 @@ impl HostSearch<'_> {
             return (case, first);
         }
         let again = runner.replay(&first.scenario, true).ok();
+        *difference = again.as_ref().and_then(|it| first.difference(it));
         let Some(whole) = again.filter(|it| it.is_like(&first)).and_then(with_case) else {
             let shrank = Shrank::NotRepeated;
             return (Case { shrank, ..case }, first);
@@ -175,7 +183,7 @@ impl HostSearch<'_> {
         let Some((mut case, judged)) = runner.replay(&small, true).ok().and_then(with_case) else {
             return whole;
         };
-        (case.steps, case.was_shrunk) = (shrink::steps(&judged.scenario), true);
+        (case.steps, case.was_shrunk) = (scenario_steps::of(&judged.scenario), true);
         let avoided = trigger::avoided(self.hosted, &sightings.0);
         match trigger::of(&trials, &small, &whole.0.had(), &sightings.0, &avoided) {
             Some((trigger, others)) => {

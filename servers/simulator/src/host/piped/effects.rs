@@ -86,6 +86,11 @@ impl Cluster<Piped<'_>> {
                 self.recorder.note(self.now, Some(node), text);
             }
             Effect::Panic(node) => self.host.panicked = Some(node),
+            Effect::Stack(line) => self
+                .host
+                .caught_panic
+                .get_or_insert_default()
+                .extend([line, "\n"]),
             Effect::Assertion(node, name) => {
                 let (failed, name) = (&mut self.host.failed_assertions, shortened(name.to_owned()));
                 if failed.len() < ASSERTIONS_MAX && failed.iter().all(|it| it.name != name) {

@@ -1,6 +1,6 @@
 //! Steps the nodes of one simulated run, and writes their effects.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::io::Write;
 use std::sync::Arc;
 
@@ -13,7 +13,6 @@ use crate::io::{Effect, Settings, World, split_mix};
 use crate::{Answer, Input, Io, Node, RequestId, Result, Role, Status};
 
 /// The settings of `begin`.
-#[derive(Default)]
 pub(super) struct Run {
     seed: u64,
     voters: u64,
@@ -158,17 +157,20 @@ impl<N: Node> Cluster<N> {
             if process.waits_for.is_some() || process.has_exited {
                 return Ok(());
             }
-            let Some(effect) = process.outbox.take() else {
-                let Ok(status) = catch_panic(|| process.node.status()) else {
-                    return report_panic(number, &process.outbox, output);
-                };
-                if process.reported.as_ref() != Some(&status) {
-                    write_status(number, &status, output)?;
-                    process.reported = Some(status);
+            let Some(effect) = process.next_effect() else {
+                if std::mem::take(&mut process.has_stepped) {
+                    let Ok(status) = catch_panic(|| process.node.status()) else {
+                        return report_panic(number, &process.outbox, output);
+                    };
+                    if process.reported.as_ref() != Some(&status) {
+                        write_status(number, &status, output)?;
+                        process.reported = Some(status);
+                    }
                 }
                 if process.inputs.is_empty() && process.orders.is_empty() {
                     return Ok(());
                 }
+                process.has_stepped = true;
                 let inputs = std::mem::take(&mut process.inputs);
                 let step = || {
                     for (request, order) in process.orders.drain(..) {
@@ -191,7 +193,10 @@ impl<N: Node> Cluster<N> {
                 Effect::Send(kind, message) => {
                     let to = message.to;
                     let id = self.network.send(message);
-                    writeln!(output, "send {number} {to} {id} {kind}")?;
+                    write_numbers("send", [number, to, id], output)?;
+                    [" ", &kind, "\n"]
+                        .iter()
+                        .try_for_each(|it| output.write_all(it.as_bytes()))?;
                 }
                 Effect::KeepOrder => process.keeps_order = true,
                 Effect::Write(file, write) => {
@@ -200,7 +205,9 @@ impl<N: Node> Cluster<N> {
                 Effect::Delay(id) => write_store(number, self.disks.delay(number, id), output)?,
                 Effect::WaitFor(write) => process.waits_for = Some(write),
                 Effect::Answer(request, answer) => write_answer(request, &answer, output)?,
-                Effect::Trace(line) => writeln!(output, "{line}")?,
+                Effect::Trace(line) => [&line, "\n"]
+                    .iter()
+                    .try_for_each(|it| output.write_all(it.as_bytes()))?,
                 Effect::Log(text) => write_log(number, &text, output)?,
                 Effect::Assertion(name) => writeln!(output, "assertion {number} {name}")?,
                 Effect::Reached(point) => writeln!(output, "reached {number} {point}")?,
@@ -215,7 +222,9 @@ impl<N: Node> Cluster<N> {
 
 /// Writes the trace and the log up to the panic, even behind a wait, since they explain it.
 fn report_panic(number: u64, outbox: &Outbox, output: &mut impl Write) -> Result<()> {
-    while let Some(effect) = outbox.take() {
+    let mut effects = VecDeque::new();
+    outbox.move_into(&mut effects);
+    for effect in effects {
         match effect {
             Effect::Trace(line) => writeln!(output, "{line}")?,
             Effect::Log(text) => write_log(number, &text, output)?,
@@ -226,8 +235,23 @@ fn report_panic(number: u64, outbox: &Outbox, output: &mut impl Write) -> Result
     Err(Panicked.into())
 }
 
+/// Begins one of the frequent lines, whose formatting would take longer than the library's step.
+fn write_numbers<const N: usize>(
+    effect: &str,
+    numbers: [u64; N],
+    output: &mut impl Write,
+) -> std::io::Result<()> {
+    output.write_all(effect.as_bytes())?;
+    numbers.into_iter().try_for_each(|number| {
+        output.write_all(b" ")?;
+        output.write_all(itoa::Buffer::new().format(number).as_bytes())
+    })
+}
+
 fn write_store(number: u64, store: Option<u64>, output: &mut impl Write) -> std::io::Result<()> {
-    store.map_or(Ok(()), |store| writeln!(output, "store {number} {store}"))
+    let Some(store) = store else { return Ok(()) };
+    write_numbers("store", [number, store], output)?;
+    output.write_all(b"\n")
 }
 
 fn write_log(number: u64, text: &str, output: &mut impl Write) -> std::io::Result<()> {

@@ -41,7 +41,7 @@ pub(super) enum Arrival {
 
 impl Network {
     /// Returns the message's id.
-    pub fn send(&mut self, message: Message) -> usize {
+    pub fn send(&mut self, message: Message) -> u64 {
         let link = self.links.entry((message.from, message.to)).or_default();
         link.sent += 1;
         self.sent.push(Sent {
@@ -49,7 +49,7 @@ impl Network {
             sequence: link.sent,
             was_delivered: false,
         });
-        self.sent.len()
+        self.sent.len() as u64
     }
 
     /// Returns nothing if the message must not come again.

@@ -1,5 +1,6 @@
 //! One life of a simulated node, from its start to its crash.
 
+use std::backtrace::Backtrace;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::panic::{self, AssertUnwindSafe};
@@ -21,6 +22,10 @@ pub(super) struct Process<N> {
     pub has_exited: bool,
     pub keeps_order: bool,
     pub reported: Option<Status>,
+    /// Whether the node has worked since it was last asked for its status.
+    pub has_stepped: bool,
+    /// The effects that were taken out of the outbox, and are still to come.
+    effects: VecDeque<Effect>,
 }
 
 pub(super) enum Order {
@@ -39,7 +44,16 @@ impl<N> Process<N> {
             has_exited: false,
             keeps_order: false,
             reported: None,
+            has_stepped: true,
+            effects: VecDeque::new(),
         }
+    }
+
+    pub fn next_effect(&mut self) -> Option<Effect> {
+        if self.effects.is_empty() {
+            self.outbox.move_into(&mut self.effects);
+        }
+        self.effects.pop_front()
     }
 }
 
@@ -61,8 +75,8 @@ impl Outbox {
         }
     }
 
-    pub fn take(&self) -> Option<Effect> {
-        self.effects.lock().unwrap().pop_front()
+    pub fn move_into(&self, effects: &mut VecDeque<Effect>) {
+        effects.append(&mut self.effects.lock().unwrap());
     }
 }
 
@@ -85,15 +99,42 @@ impl World for Outbox {
 }
 
 static HAS_PANICKED: AtomicBool = AtomicBool::new(false);
+/// What Rust would have printed for that panic, in a host that outlives it.
+static STACK_TRACE: Mutex<String> = Mutex::new(String::new());
 
-/// Notices even a panic that an async runtime catches. Only the first is printed, since the others follow from it.
-pub(super) fn notice_panics() {
+/// Notices even a panic that an async runtime catches. Only the first is told, since the others follow from it.
+pub(super) fn notice_panics(outlives_them: bool) {
     let print = panic::take_hook();
     panic::set_hook(Box::new(move |panic| {
-        if !HAS_PANICKED.swap(true, Ordering::Relaxed) {
-            print(panic);
+        match HAS_PANICKED.swap(true, Ordering::Relaxed) {
+            true => {}
+            false if outlives_them => *STACK_TRACE.lock().unwrap() = stack_trace(panic),
+            false => print(panic),
         }
     }));
+}
+
+/// The frames of the hook and of the runtime around it are left out, as Rust's own hook does.
+fn stack_trace(panic: &panic::PanicHookInfo<'_>) -> String {
+    let (thread, frames) = (std::thread::current(), Backtrace::force_capture().to_string());
+    let own = (frames.lines())
+        .skip_while(|it| !it.contains("rust_begin_unwind"))
+        .take_while(|it| !it.contains("__rust_begin_short_backtrace"));
+    let (name, own) = (
+        thread.name().unwrap_or("<unnamed>"),
+        Vec::from_iter(own).join("\n"),
+    );
+    format!(
+        "thread '{name}' ({}) {panic}\nstack backtrace:\n{own}",
+        std::process::id()
+    )
+}
+
+/// Drops what a panic has left in an unknown state, and returns its stack trace.
+pub(super) fn outlive_panic<T>(cluster: T) -> String {
+    let _ = catch_panic(|| drop(cluster));
+    HAS_PANICKED.store(false, Ordering::Relaxed);
+    std::mem::take(&mut STACK_TRACE.lock().unwrap())
 }
 
 /// Runs code of a node.

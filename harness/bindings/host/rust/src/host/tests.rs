@@ -199,6 +199,46 @@ fn a_panic_ends_the_host_after_the_trace_so_far() {
 
 #[test]
 fn an_error_quotes_its_command() {
-    let error = output("stored 4\n").1.unwrap_err();
+    let error = output(&format!("{BEGIN}\nstored 4\n")).1.unwrap_err();
     assert_eq!(error.to_string(), "`stored 4`: no such write is pending");
+}
+
+#[test]
+fn each_run_has_its_own_disks_and_messages() {
+    let commands = format!(
+        "append 1 1 sync:a,send 7; run 3; {BEGIN}; start 1; append 1 1 send 8; run 0; stored 1; deliver 1; run 3; read 1 2 a"
+    );
+    assert_eq!(
+        effects(&commands),
+        "store 1 1; send 1 2 1 Note; send 1 2 1 Note; log 1 Stored(WriteId(1)); log 2 7; answer 2 ok []"
+    );
+}
+
+#[test]
+fn a_replay_fails_only_if_all_of_its_transcript_comes_again() {
+    let (started, _) = output(&format!("{BEGIN}\nstart 1\n"));
+    let (_, status) = started.split_once('\n').unwrap();
+    let whole = format!(
+        "# A comment\n> {BEGIN}\n> start 1\n> append 1 1 random,send 7\n> flush\n< {status}< log 1 any\n< send 1 2 1 Note\n< done\n! it is lost\n"
+    );
+    let path = std::env::temp_dir().join(format!("partita-transcript-{}", std::process::id()));
+    for (old, new, failure) in [
+        ("", "", Some("this finding remains: it is lost")),
+        ("\n", "\r\n", Some("this finding remains: it is lost")),
+        ("send 1 2", "send 1 3", None),
+        ("< done\n", "", None),
+        ("! it is lost", "", None),
+        ("random,send", "fly", Some(":4: a node has panicked")),
+        ("> begin", "begin", Some("is no transcript")),
+    ] {
+        std::fs::write(&path, whole.replace(old, new)).unwrap();
+        let panic = std::panic::catch_unwind(|| crate::replay::<Puppet>(&path)).err();
+        let said = panic.map(|it| *it.downcast::<String>().unwrap());
+        let is_right = said
+            .as_ref()
+            .zip(failure)
+            .map_or(said.is_none() && failure.is_none(), |it| it.0.contains(it.1));
+        assert!(is_right, "{new:?}: {said:?}");
+    }
+    std::fs::remove_file(path).unwrap();
 }
