@@ -175,3 +175,16 @@ fn dragonboat() {
         assert_has(&passed, "read-up-to-date");
     }
 }
+
+#[test]
+#[ignore = "second tier: it downloads and builds a library"]
+fn kraft() {
+    if skip_optional("mvn", Command::new("mvn").arg("--version").output().is_ok()) {
+        return;
+    }
+    let built = Command::new(root().join("harness/examples/kraft/build"))
+        .output()
+        .unwrap();
+    assert!(built.status.success(), "{}", printed(&built));
+    assert_simulation_shows("kraft", &["commit-needs-quorum", "an idle observer waits"]);
+}
