@@ -147,7 +147,7 @@ const OPTIONS: [(&str, &str); 14] = [
     ),
     (
         "Limits",
-        "time-budget keep-going time-limit shrink-time on-violation jobs",
+        "time-budget keep-going time-limit shrink-time on-violation jobs debugger",
     ),
     ("The checker", "checker-time checker-memory engine"),
     (

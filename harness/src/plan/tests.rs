@@ -370,6 +370,7 @@ fn the_commands_in_the_reports_of_findings_give_plans() {
             let word_after = |start: &str| text.split_once(start)?.1.split_whitespace().next();
             let beside = (word_after("--bin ").map(|it| format!("src/bin/{it}.rs")))
                 .or(word_after("go run ./").map(|it| format!("{it}/main.go")))
+                .or(word_after("[This program](").map(|it| it.trim_end_matches(')').to_owned()))
                 .or(word_after("python3 ").map(str::to_owned));
             let has_program = beside.is_some_and(|it| folder.join(it).is_file())
                 || [" main(", "```python", "```sql"]
