@@ -222,7 +222,9 @@ impl Row {
     fn assert_is_result(&self, way: Way, output: &Output) {
         let told = json(output);
         let findings = told["groups"].as_array().into_iter().flatten();
-        let signatures = Vec::from_iter(findings.filter_map(|it| it["cases"][0]["symptom"].as_str()));
+        let mut signatures = Vec::from_iter(findings.filter_map(|it| it["cases"][0]["symptom"].as_str()));
+        // The seeds that have begun beside the first failing one go on, and may show further symptoms of the flaw.
+        signatures.retain(|it| !self.has_lanes || self.signature.is_none_or(|own| own == *it));
         assert_eq!(
             (told["verdict"].as_str(), signatures),
             (Some(self.verdict), Vec::from_iter(self.signature)),
