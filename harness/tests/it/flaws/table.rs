@@ -17,6 +17,8 @@ use crate::support::{
 
 /// The variable `password` of `flawed.toml`.
 const PASSWORD: &str = "PlantedPassword";
+/// The seeds of a host that has a flaw to show.
+const UNTIL_FOUND: &str = "--seeds 30 --until-found";
 
 #[derive(Clone, Copy)]
 pub(super) struct Row {
@@ -192,7 +194,7 @@ impl Row {
                     other => format!("--workload {other}"),
                 };
                 let seeds = match (self.in_host, self.signature) {
-                    (Cell::AsItsRow, Some(_)) => "--seeds 30 --until-found",
+                    (Cell::AsItsRow, Some(_)) => UNTIL_FOUND,
                     _ => "--seeds 3",
                 };
                 format!("simulate {} {seeds} {workload}", self.arguments(way))
@@ -222,9 +224,7 @@ impl Row {
     fn assert_is_result(&self, way: Way, output: &Output) {
         let told = json(output);
         let findings = told["groups"].as_array().into_iter().flatten();
-        let mut signatures = Vec::from_iter(findings.filter_map(|it| it["cases"][0]["symptom"].as_str()));
-        // The seeds that have begun beside the first failing one go on, and may show further symptoms of the flaw.
-        signatures.retain(|it| !self.has_lanes || self.signature.is_none_or(|own| own == *it));
+        let signatures = Vec::from_iter(findings.filter_map(|it| it["cases"][0]["symptom"].as_str()));
         assert_eq!(
             (told["verdict"].as_str(), signatures),
             (Some(self.verdict), Vec::from_iter(self.signature)),
@@ -239,7 +239,18 @@ impl Row {
 type Test = fn(&Row, Way);
 
 fn test_flaw(row: &Row, way: Way) {
-    let (_home, output) = row.run(way, |factor| row.search(way, factor));
+    // The seeds that have begun beside the first failing one would go on. So both kinds of hosts get the seeds up to that one.
+    let seeds = (row.has_lanes && row.search(way, 1).contains(UNTIL_FOUND)).then(|| {
+        let alone = Row {
+            has_lanes: false,
+            ..*row
+        };
+        let (_home, output) = alone.run(way, |factor| alone.search(way, factor));
+        format!("--seeds {}", json(&output)["seeds"])
+    });
+    let search =
+        |factor| (row.search(way, factor)).replace(UNTIL_FOUND, seeds.as_deref().unwrap_or(UNTIL_FOUND));
+    let (_home, output) = row.run(way, search);
     let (code, member, words) = match row.cell(way) {
         Cell::AsItsRow => return row.assert_is_result(way, &output),
         Cell::Refused(words) => (254, "reason", words),
@@ -339,7 +350,7 @@ fn each_other_cell_has_the_result_of_its_row() {
 }
 
 #[test]
-#[ignore = "second tier: each search has 16 seeds or more"]
+#[ignore = "second tier: it runs most cells twice"]
 fn a_host_that_holds_several_runs_has_the_column_of_any_host() {
     if !lacks_python() {
         test_cells(
