@@ -5,6 +5,7 @@ use std::process::Command;
 
 use serde_json::{Value, json};
 
+use crate::secrets::files_with;
 use crate::simulated_hosts::{Sample, assert_says, symptoms};
 use crate::support::printed;
 
@@ -130,6 +131,8 @@ fn a_finding_repeats_without_partita_by_the_command_of_its_bug_report() {
         "{}",
         printed(&repeated)
     );
+    let paths = files_with(&sample.file("bug-toy-0"), run.parent().unwrap().to_str().unwrap());
+    assert_eq!(paths, [""; 0]);
     let effects = transcript.lines().filter_map(|it| it.strip_prefix("< "));
     let effects = String::from_iter(effects.map(|it| format!("{it}\n")));
     assert!(effects.len() > 500 && String::from_utf8_lossy(&repeated.stdout).contains(&effects));

@@ -24,8 +24,9 @@ use partita_stored_run::DIAGNOSTICS_FOLDER;
 
 /// A larger log or history is left out, in bytes.
 const FILE_MAX: u64 = 64 << 20;
-/// The files of a run that hold paths of this machine, and of which the archive has other forms.
-const REPLACED: [&str; 6] = [
+/// The files of a run that hold paths of this machine, of which the archive has other forms or none.
+const REPLACED: [&str; 7] = [
+    RunFile::Junit.name(),
     RunFile::Scenario.name(),
     RunFile::Plan.name(),
     SMALL_PLAN,
