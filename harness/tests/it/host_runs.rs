@@ -116,7 +116,7 @@ fn a_finding_repeats_without_partita_by_the_command_of_its_bug_report() {
     let last = transcript.lines().last().unwrap();
     assert!(last.starts_with("! ") && last.contains("no luck"), "{last}");
 
-    sample.exits(0, &format!("report {} --bug-report toy", run.display()));
+    sample.exits(0, "report runs/latest --bug-report toy");
     let page = fs::read_to_string(sample.file("bug-toy-0.md")).unwrap();
     assert!(!page.contains(sample.0.path().to_str().unwrap()), "{page}");
     assert!(page.contains("Traceback") && page.contains("sync=1"), "{page}");
